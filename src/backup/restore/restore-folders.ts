@@ -36,10 +36,9 @@ import {
   requireUnused,
 } from '../../storage/directory/data-folder.ts'
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
-import { type OfflineDirectory, withDirectory } from '../../storage/directory/offline-directory.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { restoreCopy } from '../../storage/directory/restore-copy.ts'
 import { JOURNAL_FOLDER } from '../../storage/journal/journal-files.ts'
-import { KEEP_EVERYTHING } from '../../storage/log/log-settings.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import { type CopyWork, copyFile } from '../partition-backup.ts'
 import { type RestorePlan, recoveryChanges } from './restore-plan.ts'
@@ -61,6 +60,8 @@ export interface RestoreTarget {
 
 export interface RestoreWork extends CopyWork {
   random: Random
+  /** Called when the files of a broker are copied, and before they are read again to prepare them. */
+  onCopied?(roots: readonly string[]): void
   /** Called when a folder has all its files, and before a broker can start on it. */
   onFilled?(root: string): Promise<void>
 }
@@ -160,11 +161,13 @@ async function restoreBroker(
     root: roots[index]!,
     identity,
   }))
-  for (const [index, { root: from, identity }] of backup.folders.entries()) {
+  for (const [index, { root: from }] of backup.folders.entries()) {
     const to = roots[index]!
     for (const name of await listNeeded(disk, from)) await copyTree(work, `${from}/${name}`, `${to}/${name}`)
     await disk.syncDirectory(to)
-    if (backup.isPrepared) continue
+  }
+  work.onCopied?.(roots)
+  for (const [index, { root: from, identity }] of backup.isPrepared ? [] : backup.folders.entries()) {
     const wasLive = await isLiveCopy(disk, from, identity)
     await restoreCopy(folders[index]!, { wasLive, onPartition: () => work.onBytes(0) })
   }
@@ -172,13 +175,10 @@ async function restoreBroker(
   const holder = folders[backup.metadataFolder]!
   const clusterUuid = sharedUuidOf(plan)
   if (backup === plan.primary) {
-    await recoverPartitions(holder, plan)
-    await recoverQuorum(
-      holder,
-      async () => true,
-      work.random,
-      plan.backups.length > 1 ? clusterUuid : undefined,
-    )
+    await recoverQuorum(holder, async () => true, work.random, {
+      clusterUuid: plan.backups.length > 1 ? clusterUuid : undefined,
+      prepare: directory => recoverPartitions(directory, plan, clock.wall()),
+    })
   } else {
     const { newestTerm, endOffset } = plan.primary
     const point = { clusterUuid, formerUuid: holder.identity.clusterUuid, newestTerm, endOffset }
@@ -187,24 +187,21 @@ async function restoreBroker(
 }
 
 /** Appends the recovery of all partitions to the metadata log. It takes effect when the broker starts. */
-function recoverPartitions(holder: OfflineDirectory, plan: RestorePlan): Promise<void> {
-  return withDirectory(holder, async directory => {
-    directory.followsOthers = true
-    for (const { topic, ...replica } of [...directory.replicas])
-      await directory.openLog(replica, topic, KEEP_EVERYTHING)
-    await directory.start()
-    const log = directory.findLog(METADATA_LOG)!
-    // The metadata is read again, because the preparation of a live copy may have cut it.
-    const metadata = new MetadataImage()
-    await readChanges(log, changes => metadata.replayAll(changes))
-    const timestamp = holder.clock.wall()
-    const records = recoveryChanges(plan, metadata).map(one => ({ ...encodeMetadataChange(one), timestamp }))
-    // The brokers of other backups may have different records of the present term at these offsets.
-    await directory.beginTerm(log)
-    for (let at = 0; at < records.length; at += CHANGES_PER_BATCH)
-      await log.append(buildBatch(records.slice(at, at + CHANGES_PER_BATCH)), log.term).flight.committed
-    directory.rollback.isPrimary = true
-  })
+async function recoverPartitions(
+  directory: LogDirectory,
+  plan: RestorePlan,
+  timestamp: number,
+): Promise<void> {
+  const log = directory.findLog(METADATA_LOG)!
+  // The metadata is read again, because the preparation of a live copy may have cut it.
+  const metadata = new MetadataImage()
+  await readChanges(log, changes => metadata.replayAll(changes))
+  const records = recoveryChanges(plan, metadata).map(one => ({ ...encodeMetadataChange(one), timestamp }))
+  // The brokers of other backups may have different records of the present term at these offsets.
+  await directory.beginTerm(log)
+  for (let at = 0; at < records.length; at += CHANGES_PER_BATCH)
+    await log.append(buildBatch(records.slice(at, at + CHANGES_PER_BATCH)), log.term).flight.committed
+  directory.rollback.isPrimary = true
 }
 
 /** Several hosts restore their backups on their own, so the new UUID must follow from the backups. */

@@ -43,17 +43,24 @@ export interface RecoveredQuorum extends QuorumState {
   readonly point?: RecoveryPoint
 }
 
+export interface RecoveryOptions {
+  /** The UUID of the recovered cluster. By default, it is random. */
+  readonly clusterUuid?: string | undefined
+  /** Changes the folder further while its logs are open, which saves reading them once more. */
+  readonly prepare?: ((directory: LogDirectory) => Promise<void>) | undefined
+}
+
 type Decide = (state: QuorumState) => Promise<boolean>
 
 /**
  * Calls `decide` with what the broker knows, and lets it vote alone if the result is true. Returns undefined
- * if the folder has no metadata. The new UUID is random, unless `clusterUuid` is given.
+ * if the folder has no metadata.
  */
 export function recoverQuorum(
   folder: OfflineDirectory,
   decide: Decide,
   random: Random,
-  clusterUuid?: string,
+  { clusterUuid, prepare }: RecoveryOptions = {},
 ): Promise<RecoveredQuorum | undefined> {
   const { clusterUuid: formerUuid } = folder.identity
   return changeQuorum(folder, async (state, { version }, own) => {
@@ -62,6 +69,7 @@ export function recoverQuorum(
     return {
       point: { clusterUuid: clusterUuid ?? newClusterUuid(random), formerUuid, newestTerm, endOffset },
       voters: { version: version + FORCED_STEP, members: [own], learners: [] },
+      prepare,
     }
   })
 }
@@ -126,14 +134,14 @@ async function changeQuorum(
     state: QuorumState,
     voters: Voters,
     own: ReplicaId,
-  ) => Promise<{ point: RecoveryPoint; voters: Voters } | undefined>,
+  ) => Promise<({ point: RecoveryPoint; voters: Voters } & Pick<RecoveryOptions, 'prepare'>) | undefined>,
 ): Promise<RecoveredQuorum | undefined> {
   const found = await readQuorum(folder)
   if (!found) return undefined
   const { state, hardState, own } = found
   const change = await plan(state, hardState.voters, own)
   if (!change) return state
-  const { point, voters } = change
+  const { point, voters, prepare } = change
   // The checkpoint at the end copies this object.
   const identity: FolderIdentity = { ...folder.identity }
   return withDirectory({ ...folder, identity }, async directory => {
@@ -141,7 +149,12 @@ async function changeQuorum(
     for (const { topic, ...replica } of [...directory.replicas])
       await directory.openLog(replica, topic, DEFAULT_LOG_SETTINGS)
     await directory.start()
-    const storeVoters = () => directory.changeHardState(METADATA_LOG, { ...hardState, voters })
+    await prepare?.(directory)
+    const storeVoters = () =>
+      directory.changeHardState(METADATA_LOG, {
+        ...(prepare ? directory.hardStateOf(METADATA_LOG) : hardState),
+        voters,
+      })
     // If the power fails in between, no broker may have the old UUID and vote alone, and no follower may have
     // the new UUID and campaign.
     const leads = voters.members.includes(own)

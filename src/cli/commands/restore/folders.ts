@@ -67,8 +67,16 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
   if (owner) for (const root of roots) await makeOwnedFolder(root, owner)
   await withProgress({ terminal, clock, step: 'copying', total: bytes }, onBytes => {
-    const onFilled = async (root: string) => owner && giveFolder(root, owner)
-    return restoreFolders({ disk, clock, random: new NodeRandom(), onBytes, onFilled }, plan, targets)
+    const reading = new ReadProgress(disk, terminal, clock)
+    const work = {
+      disk: reading.disk,
+      clock,
+      random: new NodeRandom(),
+      onBytes,
+      onCopied: (copied: readonly string[]) => void reading.begin('preparing', copied),
+      onFilled: async (root: string) => owner && giveFolder(root, owner),
+    }
+    return restoreFolders(work, plan, targets).finally(() => reading.end())
   })
   if (!owner && own.length > 0 && process.getuid?.() === 0)
     terminal.note(
