@@ -47,7 +47,7 @@ export async function copyCut(
   const copies = new Map<string, Copy>()
   const [{ from, to }] = directories as [CopiedDirectory]
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    const cut = await requestCut(disk, clock, from, `${to} ${clock.wall()} ${round}`)
+    const cut = await requestCut(disk, clock, from, `${to} ${clock.wall()} ${round}`, () => work.onBytes(0))
     const isCopied = await copyLogs(work, directories, cut, copies).catch(async error => {
       await cut.release()
       throw error

@@ -102,14 +102,21 @@ export async function removeCutFile(disk: Disk, root: string, name: string): Pro
   await removeIfExists(disk, `${root}/${name}`)
 }
 
-/** Asks the broker of a log directory for a cut. `requestId` must differ from that of every other request. */
+/**
+ * Asks the broker of a log directory for a cut. `requestId` must differ from that of every other request.
+ * `onWait` is called until the broker answers, and withdraws the request if it throws.
+ */
 export async function requestCut(
   disk: Disk,
   clock: Clock,
   root: string,
   requestId: string,
+  onWait = () => {},
 ): Promise<PinnedCut> {
-  const { answer, release } = await request(disk, clock, root, requestId)
+  const { answer, release } = await request(disk, clock, root, requestId, async () => {
+    onWait()
+    return false
+  })
   return { ...answer.cut!, release }
 }
 
@@ -131,7 +138,7 @@ async function request(
   clock: Clock,
   root: string,
   requestId: string,
-  isWorking = async () => false,
+  isWorking: () => Promise<boolean>,
 ) {
   const path = `${root}/${CUT_REQUEST_FILE}`
   // Another backup may be in progress.

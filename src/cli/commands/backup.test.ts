@@ -5,10 +5,12 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { chown, mkdir, rm, writeFile } from 'node:fs/promises'
-import { expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { runCommand, runOnTerminal } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { NodeDisk } from '../../base/node/node-disk.ts'
 import { createBroker } from '../../index.ts'
+import { run } from '../main.ts'
 
 const loggerhead = (line: string) => runCommand(line.split(' '))
 const namesIn = (folder: string) => readdirSync(`${folder}/all/broker-1`).filter(name => name[0] !== '.')
@@ -86,6 +88,25 @@ test('--every repeats the backup until it is interrupted', async () => {
   const [first, second] = lines.map(line => Date.parse(JSON.parse(line).since))
   expect([code, namesIn(folder).length]).toEqual([0, 1])
   expect(second! - first!).toBeGreaterThanOrEqual(1_000)
+})
+
+test('an interruption does not wait for a broker that gives no answer, and leaves nothing behind', async () => {
+  const folder = await temporaryFolder()
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  const lock = await new NodeDisk().lock(`${folder}/data`, 'a broker that hangs')
+  onTestFinished(() => lock.release())
+  let interrupt = () => {}
+  const onInterrupt = (callback: () => void) => {
+    interrupt = callback
+    return () => {}
+  }
+  const line = `backup ${folder}/all --keep 1 -d ${folder}/data`.split(' ')
+  const ended = runOnTerminal(terminal => run(line, { ...terminal, onInterrupt }))
+  const isAsking = () => existsSync(`${folder}/data/backup-request`)
+  await expect.poll(isAsking, { timeout: 20_000 }).toBe(true)
+  interrupt()
+  await expect.poll(isAsking, { timeout: 10_000 }).toBe(false)
+  expect([(await ended).notes, namesIn(folder)]).toEqual([['interrupted'], []])
 })
 
 test('the metrics show a schedule that fails, and the last good backup even after a restart', async () => {
