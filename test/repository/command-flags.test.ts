@@ -5,7 +5,7 @@ import { withClusterFlags } from '../../src/cli/connect/cluster-flags.ts'
 import { loadAllCommands } from '../support/clients/command-line.ts'
 
 const RUN_A_BROKER = ['start', 'run', 'demo', 'etcd']
-const USE_A_FOLDER = ['status', 'stop', 'backup', 'restore', 'check', 'repair', 'import', 'dump', 'kv check']
+const USE_A_FOLDER = ['status', 'stop', 'backup', 'check', 'repair', 'import', 'dump', 'kv check']
 const USE_A_BUCKET = ['remote list', 'remote check', 'remote dump']
 const USE_NO_DATA = [
   'decode',
@@ -33,7 +33,7 @@ test('all commands but the listed ones have the options for the cluster, TLS and
   const lacks = (one: Command, flags: string) =>
     !flagsOf(one).includes(flags) && !(pathOf(one) === 'profile create' && flags.startsWith('--profile'))
   const lacking = commands.filter(one => wanted.some(flags => lacks(one, flags)))
-  expect(lacking.map(pathOf).filter(path => !WITHOUT_CLUSTER.includes(path))).toEqual([])
+  expect(lacking.map(pathOf).sort()).toEqual(WITHOUT_CLUSTER.toSorted())
 })
 
 test('all commands but the listed ones have --json', () => {

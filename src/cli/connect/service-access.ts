@@ -37,6 +37,7 @@ export class ServiceAccess {
   readonly #terminal: ConnectTerminal
   #discovery: Promise<ServiceDiscovery> | undefined
   #tls: Promise<TlsClient> | undefined
+  #isConfirmed = false
 
   private constructor(
     service: CliService,
@@ -82,6 +83,7 @@ export class ServiceAccess {
     if (alone.settings.usesLogin) alone.#tls = ofCluster.#tls
     if (alone.settings.usesLogin || !(await ofCluster.#hasBrokers(identities))) return alone
     for (const line of notes) terminal.note(line)
+    ofCluster.#isConfirmed = true
     return ofCluster
   }
 
@@ -91,6 +93,11 @@ export class ServiceAccess {
     const fallback =
       this.#service === KV_STORE && !this.settings.namesCluster ? KV_STORE.defaultUrl : undefined
     return this.settings.text(this.#service.setting) ?? fallback
+  }
+
+  /** Whether the service is known to be the cluster's own, so that it gets the cluster's login. */
+  get isOfCluster(): boolean {
+    return this.#isConfirmed || this.named === undefined
   }
 
   /**

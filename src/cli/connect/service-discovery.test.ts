@@ -124,12 +124,13 @@ test('an address that leads to another cluster gets no write, although that has 
 })
 
 test('the address of a member gets no login if it leads to another cluster', async () => {
-  const [other, cli] = [await open(), await openShell()]
-  const named = await open({ config: { 'loggerhead.kv.advertised.listeners': other.url('kv') } })
-  expect(await cli(`kv endpoint status -b ${named.address}`)).toMatchObject({ code: 0 })
-  expect(await cli(`kv defrag --cluster -b ${named.address}`)).toMatchObject(
-    failure('belongs to another cluster'),
-  )
+  const [other, cli] = [await open(USERS), await openShell()]
+  const named = await open({ ...USERS, config: { 'loggerhead.kv.advertised.listeners': other.url('kv') } })
+  await cli(`profile create named -b ${named.address} --user ann --save-password`)
+  for (const flags of ['--profile named', `--profile named --endpoints ${named.url('kv')}`]) {
+    expect(await cli(`kv endpoint status ${flags}`)).toMatchObject({ code: 0 })
+    expect(await cli(`kv defrag --cluster ${flags}`)).toMatchObject(failure('belongs to another cluster'))
+  }
 })
 
 test.each(['kv put a b', 'schema list', 'subscription list', 'volume list', 'certificate list'])(

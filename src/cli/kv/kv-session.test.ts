@@ -45,3 +45,12 @@ test('waits for a server that starts, if the user has chosen how long', async ()
   await startLiveBroker({ kv: kvPort })
   expect(await getting).toMatchObject({ code: 0, notes: [] })
 })
+
+test('also waits for the broker that it asks for the store', async () => {
+  const port = await freePort()
+  const timeouts = ['--dial-timeout', '60s', '--command-timeout', '60s']
+  const getting = runCommand(['kv', 'get', 'a', '-b', `127.0.0.1:${port}`, ...timeouts])
+  expect((await runCommand(['kv', 'get', 'a', '-b', `127.0.0.1:${port}`])).code).toBe(1)
+  await startLiveBroker({ port, kv: true })
+  expect(await getting).toMatchObject({ code: 0, notes: [] })
+})

@@ -63,7 +63,6 @@ export class KvSession {
     this.terminal = terminal
     if (options.discoverySrv ?? env.ETCDCTL_DISCOVERY_SRV)
       throw badArguments('--discovery-srv: brokers are not looked up in DNS, so name them in --endpoints')
-    this.#options = options
     this.isJson = options.json === true
     this.format = this.isJson ? 'json' : formatOf(options.writeOut ?? env.ETCDCTL_WRITE_OUT ?? 'simple')
     this.isHex = options.hex ?? env.ETCDCTL_HEX === 'true'
@@ -71,6 +70,9 @@ export class KvSession {
     const dialTimeout = options.dialTimeout ?? timeout ?? env.ETCDCTL_DIAL_TIMEOUT
     this.#dialTimeoutMs = durationOf('dial-timeout', dialTimeout ?? '2s')
     this.#waitsForStart = dialTimeout !== undefined
+    // The time for a connection also applies to the brokers that are asked for the store.
+    const seconds = `${Math.max(1, Math.ceil(this.#dialTimeoutMs / 1000))}`
+    this.#options = this.#waitsForStart ? { timeout: seconds, ...options } : options
     this.commandTimeoutMs = durationOf(
       'command-timeout',
       options.commandTimeout ?? timeout ?? env.ETCDCTL_COMMAND_TIMEOUT ?? '5s',
@@ -127,7 +129,8 @@ export class KvSession {
     const { usesTls } = access.settings
     const urls = urlsIn({ text: endpoints.join(), origin: KV_STORE.flag }, KV_STORE, usesTls)
     // A member may know itself by an address that leads this machine to another cluster.
-    if (chosen && access.named === undefined) for (const url of urls) await access.verify(url)
+    if (chosen && access.isOfCluster && !access.named?.includes(chosen.join()))
+      for (const url of urls) await access.verify(url)
     const refusal = access.loginRefusalFor(urls)
     if (refusal) this.terminal.note(refusal)
     const login = await access.loginFor(urls).catch(error => {
