@@ -42,6 +42,17 @@ describe('a client', () => {
     expect(await ask(users, alice)).toEqual([])
   })
 
+  test('uses SCRAM-SHA-512 if the broker offers only that, unless the user has chosen a mechanism', async () => {
+    const config = {
+      'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
+      'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
+      'loggerhead.users': 'alice:turtle',
+    }
+    const chosen = { ...alice, mechanism: 'SCRAM-SHA-256' } as const
+    expect(await ask(config, { ...chosen, isDefault: true })).toEqual([])
+    await expect(ask(config, chosen)).rejects.toThrow('only SCRAM-SHA-512')
+  })
+
   test.each([
     ['a wrong password', users, { ...alice, password: 'hare' }, /refuses alice with PLAIN/],
     ['a missing login', users, undefined, /requires a login \(PLAIN\)/],
@@ -49,6 +60,12 @@ describe('a client', () => {
       'another mechanism',
       users,
       { ...alice, mechanism: 'SCRAM-SHA-256' },
+      /not offer SCRAM-SHA-256, only PLAIN/,
+    ],
+    [
+      'that only PLAIN is offered, which is never a default,',
+      users,
+      { ...alice, mechanism: 'SCRAM-SHA-256', isDefault: true },
       /not offer SCRAM-SHA-256, only PLAIN/,
     ],
     ['a broker without logins', {}, alice, /this port has no logins/],

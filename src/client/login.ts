@@ -18,6 +18,8 @@ export interface PasswordLogin {
   readonly password: string
   /** Whether user and password are the id and the HMAC of a delegation token. This needs SCRAM. */
   readonly isToken?: boolean
+  /** Whether the user has chosen no mechanism, so that the client may use SCRAM-SHA-512 instead. */
+  readonly isDefault?: boolean
 }
 
 /** A token that tells the broker who the user is (RFC 7628). */
@@ -30,6 +32,22 @@ export interface BearerLogin {
 }
 
 export type ClientLogin = PasswordLogin | BearerLogin
+
+/** Thrown if a broker does not offer the mechanism of a login. It then closes the connection. */
+export class MechanismError extends KafkaError {
+  /** The login to try on a new connection, if there is one. It is never weaker than the refused one. */
+  readonly alternative: ClientLogin | undefined
+
+  constructor(broker: string, login: ClientLogin, offered: readonly string[]) {
+    super(
+      'UNSUPPORTED_SASL_MECHANISM',
+      `${broker} does not offer ${login.mechanism}, only ${offered.join(', ')}`,
+    )
+    const mechanism = 'SCRAM-SHA-512'
+    const mayChange = 'isDefault' in login && login.isDefault && offered.includes(mechanism)
+    this.alternative = mayChange ? { ...login, mechanism, isDefault: false } : undefined
+  }
+}
 
 /** Sends a request, and returns its response. */
 export type SendRequest = <Request extends Fields, Response extends Fields>(
@@ -58,8 +76,7 @@ export async function logIn(login: ClientLogin, { address, ask, random }: LoginC
         'ILLEGAL_SASL_STATE',
         `${broker}: this port has no logins, so connect without a user`,
       )
-    const only = `only ${offered.join(', ')}`
-    throw new KafkaError('UNSUPPORTED_SASL_MECHANISM', `${broker} does not offer ${login.mechanism}, ${only}`)
+    throw new MechanismError(broker, login, offered)
   }
   let sessionMs = 0
   const send: SendLogin = async message => {

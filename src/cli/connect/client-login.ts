@@ -5,7 +5,6 @@ import { UsageError } from '../failure.ts'
 import { type ClientSettings, readFileOf, TOKEN_URL } from './client-settings.ts'
 import { askOnce, type Prompt } from './passwords.ts'
 
-const MECHANISM = 'SCRAM-SHA-256'
 const TOKEN_MS = 3_600_000
 
 /** Returns undefined if the client does not log in. */
@@ -15,8 +14,10 @@ export async function loginFrom(
   prompt: Prompt,
 ): Promise<ClientLogin | undefined> {
   if (!settings.usesLogin) return undefined
-  const mechanism = settings.text('sasl.mechanism')?.toUpperCase() ?? usualMechanism(settings)
+  const mechanism = settings.text('sasl.mechanism')?.toUpperCase() ?? impliedMechanism(settings)
   switch (mechanism) {
+    case undefined:
+      return { mechanism: 'SCRAM-SHA-256', isDefault: true, ...(await passwordFrom(settings, prompt)) }
     case 'OAUTHBEARER':
       return { mechanism, token: tokenFrom(settings, clock) }
     case 'PLAIN':
@@ -31,10 +32,10 @@ export async function loginFrom(
   }
 }
 
-function usualMechanism(settings: ClientSettings): string {
+function impliedMechanism(settings: ClientSettings): string | undefined {
   const module = settings.text('sasl.login.module')
   if (module === 'PlainLoginModule') return 'PLAIN'
-  return module === 'OAuthBearerLoginModule' || settings.get('sasl.token') ? 'OAUTHBEARER' : MECHANISM
+  return module === 'OAuthBearerLoginModule' || settings.get('sasl.token') ? 'OAUTHBEARER' : undefined
 }
 
 async function passwordFrom(

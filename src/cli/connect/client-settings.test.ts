@@ -90,7 +90,13 @@ test('a user from the command line does not get the password of another one in t
   const commandConfig = await fileWith('sasl.username=alice\nsasl.password=hers\nsecurity.protocol=SASL_SSL')
   await expect(read({ commandConfig, user: 'bob' })).rejects.toThrow('the password of bob is missing')
   const { login, tls } = await read({ commandConfig, user: 'bob' }, { LOGGERHEAD_PASSWORD: 'his' })
-  expect(login).toEqual({ mechanism: 'SCRAM-SHA-256', user: 'bob', password: 'his', isToken: false })
+  expect(login).toEqual({
+    mechanism: 'SCRAM-SHA-256',
+    isDefault: true,
+    user: 'bob',
+    password: 'his',
+    isToken: false,
+  })
   expect(tls).toBeDefined()
 })
 
