@@ -7,7 +7,7 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { run } from '../../test/support/harness/process.ts'
+import { run, runOrThrow } from '../../test/support/harness/process.ts'
 
 export const repository = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -54,6 +54,21 @@ export async function baseImage(official: string, standIn: string, folder: strin
   throw new NoDocker(
     `${official} cannot be pulled, and no replacement could be built: ${stderr.trim().split('\n').at(-1)}`,
   )
+}
+
+/** Builds an image. `options` are further options of `docker build`. */
+export async function buildImage(
+  dockerfile: string,
+  context: string,
+  options: readonly string[],
+): Promise<void> {
+  const proxies = ['http_proxy', 'https_proxy', 'no_proxy'].filter(name => process.env[name])
+  // DOCKER_BUILDKIT=0 selects the older builder, which every engine has.
+  const env = { ...process.env, DOCKER_BUILDKIT: '0' }
+  // The build downloads packages through the network of this machine.
+  const build = ['build', '--network', 'host', '--force-rm', '-f', dockerfile]
+  const args = [...build, ...proxies.flatMap(name => ['--build-arg', name]), ...options, context]
+  await runOrThrow('docker', args, { env, timeoutMs: 300_000 })
 }
 
 async function hasRun(command: string, args: readonly string[], timeoutMs = 30_000): Promise<boolean> {

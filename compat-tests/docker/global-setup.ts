@@ -7,8 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestProject } from 'vitest/node'
-import { runOrThrow } from '../../test/support/harness/process.ts'
-import { baseImage, type Engine, NoDocker, openEngine, repository } from './engine.ts'
+import { baseImage, buildImage, type Engine, NoDocker, openEngine, repository } from './engine.ts'
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -56,17 +55,11 @@ async function build(folder: string): Promise<void> {
   const dockerfile = join(repository, 'docker/Dockerfile')
   const official = /^ARG NODE_IMAGE=(.+)$/m.exec(await readFile(dockerfile, 'utf8'))![1]!
   const base = await baseImage(official, standIn, folder)
-  const proxies = ['http_proxy', 'https_proxy', 'no_proxy'].filter(name => process.env[name])
-  const args = [`NODE_IMAGE=${base}`, ...proxies].flatMap(arg => ['--build-arg', arg])
-  // DOCKER_BUILDKIT=0 selects the older builder, which every engine has.
-  const env = { ...process.env, DOCKER_BUILDKIT: '0' }
-  // The build downloads packages through the network of this machine.
-  const build = ['build', '--network', 'host', '--force-rm', '-f', dockerfile, ...args]
   for (const target of [
     ['--target', 'build', '-t', stage],
     ['-t', image],
   ])
-    await runOrThrow('docker', [...build, ...target, repository], { env, timeoutMs: 300_000 })
+    await buildImage(dockerfile, repository, ['--build-arg', `NODE_IMAGE=${base}`, ...target])
 }
 
 /**

@@ -54,6 +54,7 @@ interface Volume {
   readonly name: string
   readonly persistentVolumeClaim?: { claimName: string }
   readonly secret?: { secretName: string; items?: { key: string; path: string }[] }
+  readonly configMap?: { name: string }
 }
 
 interface Pod {
@@ -84,6 +85,8 @@ export interface RunningPod {
   isReady: boolean
   /** The time at which the container is killed if it has not stopped, as `performance.now()` counts. */
   deadline?: number
+  /** Whether a test has killed it. The pod stays, as one whose container keeps failing. */
+  isCrashed?: boolean
 }
 
 export class Kubelet {
@@ -128,6 +131,12 @@ export class Kubelet {
     await this.#loop
     for (const { process } of this.running) process.kill('SIGKILL')
     await Promise.all(this.started.map(({ process }) => process.ended))
+  }
+
+  async crash(running: RunningPod): Promise<void> {
+    running.isCrashed = true
+    running.process.kill('SIGKILL')
+    await running.process.ended
   }
 
   async #reconcile(): Promise<void> {
@@ -178,7 +187,7 @@ export class Kubelet {
     void process.ended.then(code => {
       running.isReady = false
       network.holder.kill('SIGKILL')
-      const isClean = running.deadline !== undefined && code === 0
+      const isClean = running.isCrashed || (running.deadline !== undefined && code === 0)
       if (pod.spec.restartPolicy === 'Always' && !isClean) this.#note(pod, `has ended with ${code}`)
     })
     void this.#probe(running)
@@ -202,7 +211,10 @@ export class Kubelet {
     return (await this.#server.call<{ metadata: Metadata }>('GET', path)).metadata.uid
   }
 
-  async #folderOf(pod: Pod, { name, persistentVolumeClaim: claim, secret }: Volume): Promise<string> {
+  async #folderOf(
+    pod: Pod,
+    { name, persistentVolumeClaim: claim, secret, configMap }: Volume,
+  ): Promise<string> {
     const { uid } = pod.metadata
     const folder = join(
       this.#machine.volumes,
@@ -211,6 +223,11 @@ export class Kubelet {
     mkdirSync(folder, { recursive: true })
     chownSync(folder, 0, pod.spec.securityContext.fsGroup ?? 0)
     chmodSync(folder, 0o2775)
+    if (configMap) {
+      const path = `/api/v1/namespaces/${pod.metadata.namespace}/configmaps/${configMap.name}`
+      for (const [key, text] of Object.entries((await this.#server.call('GET', path)).data!))
+        writeFileSync(join(folder, key), text)
+    }
     if (!secret) return folder
     const data = await this.#secret(pod, secret.secretName)
     for (const { key, path } of secret.items ?? Object.keys(data).map(key => ({ key, path: key })))
@@ -246,8 +263,9 @@ export class Kubelet {
     }
   }
 
-  async #report(pod: Pod, { process, isReady }: RunningPod): Promise<void> {
-    const phase = process.isRunning ? 'Running' : (await process.ended) === 0 ? 'Succeeded' : 'Failed'
+  async #report(pod: Pod, { process, isReady, isCrashed }: RunningPod): Promise<void> {
+    const phase =
+      process.isRunning || isCrashed ? 'Running' : (await process.ended) === 0 ? 'Succeeded' : 'Failed'
     const ready = { type: 'Ready', status: isReady ? 'True' : 'False' }
     const told = pod.status.conditions?.find(({ type }) => type === ready.type)
     if (phase === pod.status.phase && ready.status === told?.status) return

@@ -46,10 +46,10 @@ export async function installKubernetes(): Promise<string | undefined> {
 export class Kubernetes {
   readonly folder: string
   readonly server: ApiServer
+  readonly machine: Machine
   readonly kubelet: Kubelet
   /** The namespace of the release that the methods use. */
   namespace = 'default'
-  readonly #machine: Machine
   readonly #processes: Launched[] = []
   /** The number of records that `underLoad` has written to each topic. */
   readonly #written = new Map<string, number>()
@@ -58,8 +58,8 @@ export class Kubernetes {
   private constructor(folder: string, store: string) {
     this.folder = folder
     this.server = new ApiServer(folder, [store])
-    this.#machine = new Machine(folder)
-    this.kubelet = new Kubelet(this.server, this.#machine, folder)
+    this.machine = new Machine(folder)
+    this.kubelet = new Kubelet(this.server, this.machine, folder)
   }
 
   static async start(): Promise<Kubernetes> {
@@ -76,7 +76,7 @@ export class Kubernetes {
     const etcd = [join(root, 'bin/loggerhead.js'), 'etcd', `--data-dir=${join(this.folder, 'store')}`]
     const urls = [`--listen-client-urls=${store}`, `--advertise-client-urls=${store}`]
     this.#launch('store', process.execPath, [...etcd, ...urls])
-    await this.#machine.start()
+    await this.machine.start()
     const isUp = () =>
       fetch(`${store}/health`).then(
         ({ ok }) => ok,
@@ -96,7 +96,7 @@ export class Kubernetes {
 
   async stop(): Promise<void> {
     await this.kubelet.stop()
-    this.#machine.stop()
+    this.machine.stop()
     await this.server.kill()
     for (const one of this.#processes) one.kill('SIGKILL')
     await Promise.all(this.#processes.map(({ ended }) => ended))
@@ -116,10 +116,15 @@ export class Kubernetes {
     await this.server.call('POST', '/api/v1/namespaces', { metadata: { name, labels } })
   }
 
+  /** The environment in which Helm and kubectl act as the administrator. */
+  get env(): NodeJS.ProcessEnv {
+    const env = { KUBECONFIG: this.#kubeconfig, HELM_NAMESPACE: this.namespace, HELM_CACHE_HOME: this.folder }
+    return { ...process.env, ...env }
+  }
+
   /** Runs a program as the administrator, in the root of the repository. */
   run(program: string, ...args: string[]): Promise<Finished> {
-    const env = { KUBECONFIG: this.#kubeconfig, HELM_NAMESPACE: this.namespace, HELM_CACHE_HOME: this.folder }
-    return run(program, args, { cwd: root, timeoutMs: PATIENCE_MS, env: { ...process.env, ...env } })
+    return run(program, args, { cwd: root, timeoutMs: PATIENCE_MS, env: this.env })
   }
 
   /** Runs Helm, and returns its output. Rejects with its error if it fails. */
@@ -144,7 +149,7 @@ export class Kubernetes {
   /** Runs `loggerhead` in the container of a broker, as `kubectl exec` does, and returns its output. */
   exec(name: string, ...args: string[]): Promise<string> {
     const { options } = this.pods.find(({ pod }) => pod.metadata.name === name)!
-    const command = this.#machine.commandIn(options, ['loggerhead', ...args])
+    const command = this.machine.commandIn(options, ['loggerhead', ...args])
     return runOrThrow(...command, { timeoutMs: PATIENCE_MS })
   }
 
@@ -170,8 +175,8 @@ export class Kubernetes {
   async underLoad(topic: string, story: () => Promise<unknown>): Promise<void> {
     await this.loggerhead('topic', 'create', topic, '-p', '6')
     const address = `--brokers=loggerhead.${this.namespace}.svc.cluster.local:9092`
-    const options = { network: await this.#machine.newNetwork(), user: '1000:1000', mounts: {}, env: {} }
-    const command = this.#machine.commandIn(options, [
+    const options = { network: await this.machine.newNetwork(), user: '1000:1000', mounts: {}, env: {} }
+    const command = this.machine.commandIn(options, [
       'loggerhead',
       'produce',
       topic,

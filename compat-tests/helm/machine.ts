@@ -135,7 +135,7 @@ export class Machine {
     return ['nsenter', [...enter(network), image, ...shell, ...variables, ...command]]
   }
 
-  /** Returns whether a URL of a pod answers with success in time. Like a kubelet, it trusts any certificate. */
+  /** Returns whether a URL of a pod answers with success in time. A kubelet trusts any certificate. */
   async answers(url: string, seconds: number): Promise<boolean> {
     const curl = ['curl', '--fail', '--insecure', '--noproxy', '*', '--max-time', String(seconds), url]
     return (await run('nsenter', [...enter(this.#bridge), ...curl])).code === 0

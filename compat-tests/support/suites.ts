@@ -44,7 +44,7 @@ export const isLong = oneOf(
   'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
   'exports/guest.test.ts',
   'group-protocols/cluster.test.ts',
-  'helm/chart.test.ts',
+  'helm/{chart,production}.test.ts',
   'mirror-maker/**',
   'registry/buf.test.ts',
   's3/{heavy-clients,three-nodes}.test.ts',

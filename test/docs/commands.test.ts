@@ -52,13 +52,18 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
 
 /** This page changes the topic `orders`, which other pages use. So it gets its own broker. */
 const SCHEMAS = 'docs/guides/schemas.md'
+/** This page needs three hosts. `compat-tests/production` runs its commands. */
+const PRODUCTION = 'docs/guides/production.md'
 /** These pages need the event bus, and get their own broker too. */
 const EVENTS = ['docs/guides/events.md', 'docs/reference/rest-proxy.md']
 
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-commands-'))
 const project = join(folder, 'project')
 const told = listFiles()
-  .filter(path => /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path) && ![SCHEMAS, ...EVENTS].includes(path))
+  .filter(
+    path =>
+      /^(?:README|CONTRIBUTING|docs\/.*)\.md$/.test(path) && ![SCHEMAS, PRODUCTION, ...EVENTS].includes(path),
+  )
   .sort((a, b) => Number(b === 'README.md') - Number(a === 'README.md'))
   .flatMap(commandsIn)
 const commands = [...new Set(told)]
