@@ -53,6 +53,7 @@ const copies = {
   '/opt/loggerhead/bin': 'bin',
   '/opt/loggerhead/package.json': 'package.json',
   [ENTRYPOINT]: 'docker/entrypoint',
+  '/opt/loggerhead/docker/settings': 'docker/settings',
   '/etc/kafka/docker/run': 'docker/run',
   '/etc/loggerhead/server.properties': 'docker/server.properties',
 }
