@@ -2,7 +2,7 @@
  * Tests the dashboards and alerts of `docker/monitoring` with a real Prometheus, which watches three brokers
  * while clients write and read. First one broker is killed, then another one, so that no majority is left.
  *
- * Prometheus measures every two seconds here, and alerts wait as long. With --long, everything takes as
+ * Prometheus measures every three seconds here, and alerts wait two. With --long, everything takes as
  * long as for users.
  */
 import { join } from 'node:path'

@@ -48,9 +48,10 @@ function background() {
   onTestFinished(() => {
     isOver = true
   })
-  return async (action: () => Promise<unknown>) => {
+  const repeat = async (action: () => Promise<unknown>) => {
     while (!isOver) await action().then(rest, rest)
   }
+  return (action: () => Promise<unknown>) => void repeat(action)
 }
 
 const rest = () => sleep(300)
@@ -66,16 +67,15 @@ async function expectAlerts(
 ): Promise<void> {
   const prometheus = await watch(Object.fromEntries(cases.map(({ name, targets }) => [name, targets])))
   for (const { name, cause } of cases) if (cause) expect(await prometheus.alerts(name), name).toEqual([])
-  await Promise.all(cases.map(({ cause }) => cause?.()))
   const seen: Record<string, string[]> = {}
   const look = async () => {
     for (const { name, alerts } of cases)
       if (seen[name]?.join() !== alerts.join()) seen[name] = await prometheus.alerts(name)
     return seen
   }
-  await expect
-    .poll(look, PATIENCE)
-    .toEqual(Object.fromEntries(cases.map(({ name, alerts }) => [name, alerts])))
+  const expected = Object.fromEntries(cases.map(({ name, alerts }) => [name, alerts]))
+  // An alert may have ended by the time the slowest fault is in place.
+  await Promise.all([...cases.map(({ cause }) => cause?.()), expect.poll(look, PATIENCE).toEqual(expected)])
 }
 
 test('every alert has a real fault', () => {
@@ -116,13 +116,18 @@ describe.skipIf(prometheusMissing)('with Prometheus', () => {
     )
     onTestFinished(() => reader.kill('SIGKILL'))
 
+    // All brokers share this process, and loading the services keeps it from answering a scrape.
+    await fetch(`${cluster.schemaRegistryUrl}/subjects`)
+    await cluster.kv.put('greeting', 'hello')
+    await expect.poll(() => sink.requests.length, PATIENCE).toBeGreaterThan(10)
+    await Promise.all([1, 2, 3].map(id => cluster.node(id).metrics()))
     const prometheus = await watch({ loggerhead: targetsOf(cluster) })
     // While Prometheus starts, it may have scraped only some of the brokers.
     await expect.poll(() => prometheus.query('ALERTS{alertname="NoController"}'), PATIENCE).toEqual([])
     const startedAt = Date.now()
     await once(connect(cluster.node(1).port, 'localhost').resume(), 'close')
     // By then, the windows of all rules are full.
-    const matured = 'kafka_consumergroup_current_offset_sum{consumergroup="billing"} offset 25s'
+    const matured = 'kafka_consumergroup_current_offset_sum{consumergroup="billing"} offset 35s'
     await expect.poll(() => prometheus.query(matured), PATIENCE).not.toEqual([])
     const hits = await prometheus.query('sum by (limit) (increase(loggerhead_limit_hits_total[1m]))')
     const reached = hits.filter(({ value }) => value > 0).map(({ labels }) => labels.limit)

@@ -235,7 +235,8 @@ export const brokerFaults: Readonly<Record<string, BrokerFault>> = {
   },
   'a producer exceeds message.max.bytes': {
     alerts: ['LimitReached'],
-    cause: ({ client }) => produce(client, 'orders', ['x'.repeat(2 << 20)]),
+    options: { config: { 'message.max.bytes': 10_000 } },
+    cause: async ({ client, keepDoing }) => keepDoing(() => produce(client, 'orders', ['x'.repeat(20_000)])),
   },
 }
 

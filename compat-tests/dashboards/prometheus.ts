@@ -30,7 +30,7 @@ interface Answer {
 type Jobs = Readonly<Record<string, readonly string[]>>
 
 /** The seconds that a minute of the rules takes in a fast test. */
-const MINUTE_SECONDS = 2
+const MINUTE_SECONDS = 3
 /** The thresholds of the rules that are ages in seconds. */
 const AGES = /(_seconds(?:\{[^}]*\}|\))? >=? )\d+/g
 
@@ -38,7 +38,7 @@ function scaledDown(rules: string): string {
   return rules
     .replace(/for: \d+m/g, 'for: 2s')
     .replace(/(\[|offset )(\d+)m/g, (_, before, minutes) => `${before}${(+minutes + 1) * MINUTE_SECONDS}s`)
-    .replace(AGES, (_, before) => `${before}8`)
+    .replace(AGES, (_, before) => `${before}15`)
 }
 
 export class Prometheus {
