@@ -4,6 +4,7 @@
  */
 import { ensureEntry } from '../base/collections/maps.ts'
 import { type Disk, isSystemError, readWhole } from '../base/disk.ts'
+import { findPermissionAdvice } from '../base/file-permission.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
 import { validateAcl } from '../cluster/controller/acl-alteration.ts'
 import { SchemaError, type SchemaType } from '../schemas/format.ts'
@@ -282,5 +283,7 @@ async function readText(disk: Disk, path: string): Promise<string> {
 }
 
 function reasonOf(error: unknown): string {
-  return isSystemError(error) ? error.code : (error as Error).message
+  if (!isSystemError(error)) return (error as Error).message
+  const advice = findPermissionAdvice(error)
+  return advice ? `${error.code}: ${advice}` : error.code
 }
