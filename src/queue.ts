@@ -2,7 +2,6 @@
  * The entry point `loggerhead/queue`: a topic as a queue of jobs. It is a Kafka client for share groups
  * (KIP-932), loads no broker code, and works with Apache Kafka too.
  */
-
 import { isObject, rejectArgument, requireOptions } from './base/arguments.ts'
 import { errorMessageOf, isError } from './base/built-ins.ts'
 import { NodeClock } from './base/node/node-clock.ts'
@@ -12,7 +11,7 @@ import { CONNECT_OPTIONS, type ConnectOptions, clientFor } from './client/queue/
 import { JobError } from './client/queue/job.ts'
 import { type Queue, startQueue } from './client/queue/job-queue.ts'
 import { type Handler, startWorker, type Worker, type WorkerOptions } from './client/queue/worker.ts'
-import { toPlainNumber } from './settings/units.ts'
+import { toPlainNumber } from './protocol/setting-units.ts'
 
 export type { Bytes } from './base/arguments.ts'
 export type { ConnectOptions, SaslPassword, SaslToken, TlsOptions } from './client/queue/connect-options.ts'

@@ -7,11 +7,11 @@ import { type Disk, isSystemError, readWhole } from '../base/disk.ts'
 import { findPermissionAdvice } from '../base/file-permission.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
 import { validateAcl } from '../cluster/controller/acl-alteration.ts'
+import { toPlainNumber, UnitError } from '../protocol/setting-units.ts'
 import { SchemaError, type SchemaType } from '../schemas/format.ts'
 import { AclPermission, CLUSTER_NAME, PatternType, principalNamed, ResourceType } from '../security/acl.ts'
 import { aclKey } from '../security/acls.ts'
 import { USER_NAME_LENGTH_MAX } from '../security/credentials.ts'
-import { toPlainNumber, UnitError } from '../settings/units.ts'
 import { validateTopicName } from '../storage/log/segment-names.ts'
 import {
   DEFAULT_ENTITY,

@@ -1,5 +1,5 @@
 /** Parses options that may be repeated, and options of the form `name=value`. */
-import { toPlainNumber } from '../settings/units.ts'
+import { toPlainNumber } from '../protocol/setting-units.ts'
 import { UsageError } from './failure.ts'
 
 export function collectRepeated(text: string, earlier: readonly string[]): string[] {

@@ -4,7 +4,7 @@ import { rejectArgument, requireOptions } from '../base/arguments.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ConfigResourceCode, type TopicImage } from '../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { toPlainNumber } from '../settings/units.ts'
+import { toPlainNumber } from '../protocol/setting-units.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
 

@@ -9,6 +9,7 @@
  */
 
 import { didYouMean } from '../base/did-you-mean.ts'
+import { findUnit, toPlainNumber, UnitError } from '../protocol/setting-units.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
   type EffectiveName,
@@ -49,7 +50,6 @@ import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
 import { withObjectStoreSynonyms } from './tiering/object-store-synonyms.ts'
 import { validateTierDefaults } from './tiering/topic-rules.ts'
-import { findUnit, toPlainNumber, UnitError } from './units.ts'
 
 export interface ConfigFile {
   path: string

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { findUnit, toPlainNumber } from '../protocol/setting-units.ts'
 import { settingsTable } from './broker-settings.ts'
 import { groupSettings } from './group-settings.ts'
 import { loadConfig } from './load.ts'
 import { topicSettings } from './topic-settings.ts'
-import { findUnit, toPlainNumber } from './units.ts'
 
 test.each([
   ['retention.bytes', '4GiB', '4294967296'],

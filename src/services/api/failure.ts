@@ -8,7 +8,7 @@ import { isRestartRequired } from '../../base/restart-required.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, KvStatus } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { UnitError } from '../../settings/units.ts'
+import { UnitError } from '../../protocol/setting-units.ts'
 import { httpStatusOfError, jsonResponse } from '../router.ts'
 import type { ServiceHost } from '../service.ts'
 

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import { alterConfigs, documentConfigs } from '../../../client/admin/configs.ts'
-import { toPlainNumber } from '../../../settings/units.ts'
+import { toPlainNumber } from '../../../protocol/setting-units.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
 
