@@ -34,6 +34,8 @@ export interface CreatedTopic extends TopicOutcome {
    */
   readonly partitions: number
   readonly replicationFactor: number
+  /** All settings in effect, including defaults. Empty if the user may not describe them. */
+  readonly configs: ReadonlyMap<string, string | null>
 }
 
 export async function createTopics(
@@ -53,12 +55,15 @@ export async function createTopics(
     timeoutMs: client.timeoutMs,
     validateOnly,
   })
-  return answer.topics.map(({ name, errorCode, errorMessage, numPartitions, replicationFactor }) => ({
-    topic: name,
-    error: errorOf(errorCode, errorMessage),
-    partitions: numPartitions,
-    replicationFactor,
-  }))
+  return answer.topics.map(
+    ({ name, errorCode, errorMessage, numPartitions, replicationFactor, configs }) => ({
+      topic: name,
+      error: errorOf(errorCode, errorMessage),
+      partitions: numPartitions,
+      replicationFactor,
+      configs: new Map(configs?.map(({ name, value }) => [name, value])),
+    }),
+  )
 }
 
 /** `isConfirmed` also deletes `_schemas`, and the log of a service that cannot open it. */

@@ -49,6 +49,7 @@ export interface PartitionSurvey {
   batchBytesMax: number
   oldestTimestamp: number
   newestTimestamp: number
+  hasNullKeys: boolean
 }
 
 /** Reads all records, which also checks them. */
@@ -56,7 +57,14 @@ export async function surveyPartitions(
   sources: readonly BackupPartition[],
   onBytes: (bytes: number) => void,
 ): Promise<PartitionSurvey> {
-  const survey = { records: 0, bytes: 0, batchBytesMax: 0, oldestTimestamp: Infinity, newestTimestamp: -1 }
+  const survey = {
+    records: 0,
+    bytes: 0,
+    batchBytesMax: 0,
+    oldestTimestamp: Infinity,
+    newestTimestamp: -1,
+    hasNullKeys: false,
+  }
   for (const source of sources)
     for await (const group of groupsOf(source, 0)) {
       const { records, bytes } = group
@@ -65,7 +73,8 @@ export async function surveyPartitions(
       survey.batchBytesMax = Math.max(survey.batchBytesMax, batchBytes)
       survey.records += records.length
       survey.bytes += bytes
-      for (const { timestamp } of records) {
+      for (const { key, timestamp } of records) {
+        survey.hasNullKeys ||= key === null
         if (timestamp >= 0) survey.oldestTimestamp = Math.min(survey.oldestTimestamp, timestamp)
         survey.newestTimestamp = Math.max(survey.newestTimestamp, timestamp)
       }

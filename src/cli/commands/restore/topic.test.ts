@@ -7,6 +7,7 @@ import { runCommand, runOnTerminal } from '../../../../test/support/clients/comm
 import { TransactionalClient } from '../../../../test/support/clients/transactional-client.ts'
 import { startLiveBroker, temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
+import { alterConfigs, describeConfigs } from '../../../client/admin/configs.ts'
 import { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
@@ -203,12 +204,53 @@ test('creates nothing from a damaged partition, and says when retention will del
   const { folder, broker, cli, backUp, restore } = await start()
   await broker.produce('orders', [{ value: 'apples', timestamp: 1_000 }])
   await backUp()
-  expect((await restore()).notes).toEqual([expect.stringContaining('--topic-config retention.ms=-1')])
+  for (const options of ['--as copy --dry-run', '--as copy'])
+    expect((await restore(options)).notes).toEqual([
+      expect.stringContaining('--topic-config retention.ms=-1'),
+    ])
   expect((await restore('--as kept --topic-config retention.ms=-1')).notes).toEqual([])
   const file = await open(`${folder}/monday/orders-0/00000000000000000000.log`, 'r+')
   await file.write('rot', 66).finally(() => file.close())
   expect((await restore('--as rotten')).code).toBe(1)
   expect((await cli('topic list')).lines.join()).not.toContain('rotten')
+})
+
+test.each([
+  'cleanup.policy=compact',
+  'confluent.value.schema.validation=true',
+  'redpanda.value.schema.id.validation=true',
+  'loggerhead.schema.validation.payload=true',
+])('copies records that were written before the topic got %s', async setting => {
+  const { broker, cli, backUp, restore, values } = await start()
+  await broker.produce('orders', [{ value: 'no key' }, { key: 'k', value: 'no schema' }])
+  await cli(`topic alter orders --set ${setting}`)
+  await backUp()
+  const settingsOf = async (topic: string) => (await cli(`config get topic ${topic}`)).lines
+  expect(await restore()).toMatchObject({ code: 0, notes: [] })
+  expect(await values('copy')).toEqual(['no key', 'no schema'])
+  expect(await settingsOf('copy')).toEqual(await settingsOf('orders'))
+
+  // This is what an interrupted run leaves.
+  await cli(`topic alter copy --set ${setting.replace('compact', '').replace('true', 'false')}`)
+  expect((await restore()).code).toBe(0)
+  expect(await settingsOf('copy')).toEqual(await settingsOf('orders'))
+})
+
+test("keeps the retention that a topic had from its cluster's defaults, if the target's differ", async () => {
+  const { client, broker, backUp, restore } = await start()
+  const setDefault = (value: string | null) =>
+    alterConfigs(client, { type: 'broker', name: '' }, [
+      { operation: value === null ? 'delete' : 'set', name: 'log.retention.ms', value },
+    ])
+  await setDefault('-1')
+  await broker.produce('orders', [{ value: 'apples', timestamp: 1_000 }])
+  await backUp()
+  expect((await restore('--as same')).lines.join()).not.toContain('retention.ms')
+  await setDefault(null)
+  expect(await restore()).toMatchObject({ code: 0, notes: [] })
+  expect(await describeConfigs(client, { type: 'topic', name: 'copy' }, ['retention.ms'])).toMatchObject([
+    { value: '-1', source: 'topic' },
+  ])
 })
 
 test('does not silently skip the records that are only in the bucket', async () => {

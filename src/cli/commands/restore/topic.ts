@@ -14,7 +14,12 @@ import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../../client/admin/configs.ts'
 import { type OffsetBounds, readBounds } from '../../../client/offsets.ts'
-import { type AdminNewTopic, createTopics, waitForMetadata } from '../../../client/topics.ts'
+import {
+  type AdminNewTopic,
+  type CreatedTopic,
+  createTopics,
+  waitForMetadata,
+} from '../../../client/topics.ts'
 import {
   ConfigResourceCode,
   type TopicImage,
@@ -22,6 +27,8 @@ import {
 } from '../../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
+import { isSchemaSetting } from '../../../settings/schema-settings.ts'
+import { topicSettings } from '../../../settings/topic-settings.ts'
 import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { printResult } from '../../output/results.ts'
@@ -43,6 +50,15 @@ const PARTITIONS_AT_ONCE = 4
 const LONG_MAX = '9223372036854775807'
 /** These name brokers or objects of the original topic. */
 const NOT_COPIED = /\.throttled\.replicas$|^loggerhead\.remote\.(?:source|restore\.)/
+/** These decide which records a topic keeps, so the copy must have the defaults of the original. */
+const RETAINING = [
+  'cleanup.policy',
+  'retention.ms',
+  'retention.bytes',
+  'delete.retention.ms',
+  'min.compaction.lag.ms',
+  'max.compaction.lag.ms',
+] as const
 
 /** The settings with which a topic may refuse or change old records, and their values during the copy. */
 const PERMISSIVE: readonly {
@@ -101,7 +117,8 @@ async function copyTopic(
   const gaps = sources.flatMap(({ gap }) => gap ?? [])
   requireWhole(run, gaps)
   const existing = await findTargets(run, name, sources)
-  const wanted = newTopicOf(run, plan, topic, name)
+  const defaults = existing ? new Map() : await readDefaults(run, name)
+  const wanted = newTopicOf(run, plan, topic, name, defaults)
   const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
   const survey = await withProgress(progress('checking'), onBytes => surveyPartitions(sources, onBytes))
   const present = existing?.reduce((sum, { end }) => sum + end, 0) ?? 0
@@ -121,7 +138,7 @@ async function copyTopic(
       ]),
       '',
     ])
-  if (!existing) await create(run, wanted)
+  warnOfRetention(run, name, existing ? await readSettings(run, name) : await create(run, wanted), survey)
   if (options.dryRun)
     return printResult(run, { ...result, ...counts, restored: false }, () => [
       'The topic can be restored. Nothing was changed.',
@@ -164,18 +181,40 @@ async function findTargets({ client }: Run, topic: string, sources: readonly Bac
   return targets
 }
 
-function newTopicOf({ client, options }: Run, { primary }: RestorePlan, topic: TopicImage, name: string) {
+/** Returns the settings that a new topic would get. This needs no right to describe the brokers. */
+async function readDefaults({ client }: Run, name: string): Promise<CreatedTopic['configs']> {
+  const probe = { name, partitions: 1, replicationFactor: 1, configs: new Map() }
+  return (await createTopics(client, [probe], { validateOnly: true }))[0]!.configs
+}
+
+async function readSettings({ client }: Run, name: string): Promise<CreatedTopic['configs']> {
+  const described = await client.retry(() => describeConfigs(client, { type: 'topic', name }))
+  return new Map(described.map(one => [one.name, one.value]))
+}
+
+function newTopicOf(
+  { client, options }: Run,
+  { primary }: RestorePlan,
+  topic: TopicImage,
+  name: string,
+  defaults: CreatedTopic['configs'],
+) {
   const replicationFactor = Math.min(targetNodesOf(topic.partitions[0]!).length, client.view.brokers.size)
   const stored = [...primary.metadata.configsOf(ConfigResourceCode.TOPIC, topic.name)].filter(
     ([key, value]) =>
       !NOT_COPIED.test(key) && !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
   )
+  const oldDefaults = primary.metadata.configsOf(ConfigResourceCode.BROKER, '')
+  const inherited = RETAINING.flatMap(key => {
+    const value = oldDefaults.get(topicSettings[key].broker!)
+    return value === undefined || value === defaults.get(key) ? [] : [[key, value] as const]
+  })
   const given = options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))
   return {
     name,
     partitions: topic.partitions.length,
     replicationFactor,
-    configs: new Map([...stored, ...given]),
+    configs: new Map([...inherited, ...stored, ...given]),
   }
 }
 
@@ -184,16 +223,42 @@ function describeNew({ name, replicationFactor, configs }: AdminNewTopic): strin
   return `${name}, a new topic with replication factor ${replicationFactor}${settings}`
 }
 
-async function create({ client, terminal, options }: Run, wanted: AdminNewTopic): Promise<void> {
+/** Returns the settings of the new topic. */
+async function create({ client, terminal, options }: Run, wanted: AdminNewTopic) {
   const [created] = await createTopics(client, [wanted], { validateOnly: options.dryRun === true })
   if (created!.error?.error === 'INVALID_CONFIG')
     terminal.note('--topic-config NAME=VALUE overrides a setting')
   if (created!.error) throw created!.error
   if (!options.dryRun) await waitForMetadata(client, [wanted.name], ({ errorCode }) => errorCode === 0)
+  return created!.configs
+}
+
+function warnOfRetention(
+  { client, terminal }: Run,
+  topic: string,
+  settings: CreatedTopic['configs'],
+  { oldestTimestamp }: PartitionSurvey,
+): void {
+  const retentionMs = Number(settings.get('retention.ms') ?? -1)
+  const keptFromMs = client.clock.wall() - retentionMs
+  if (retentionMs >= 0 && settings.get('cleanup.policy')?.includes('delete') && oldestTimestamp < keptFromMs)
+    terminal.note(
+      `retention.ms of ${topic} soon deletes the records from before ${timeText(keptFromMs)}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
+    )
+}
+
+/**
+ * Returns the value that suspends a rule of the original topic, if the rule may refuse its records. They
+ * can be older than the rule, and a copy with another name has no subjects.
+ */
+function suspensionOf(name: string, value: string, { hasNullKeys }: PartitionSurvey): string | undefined {
+  if (isSchemaSetting(name) && value === 'true') return 'false'
+  // No policy at all, because `delete` would apply a retention that the topic may never have had.
+  return name === 'cleanup.policy' && value.includes('compact') && hasNullKeys ? '' : undefined
 }
 
 /** Lets the topic accept the records as they are. Returns the function that undoes this. */
-async function relaxSettings({ client, terminal }: Run, wanted: AdminNewTopic, survey: PartitionSurvey) {
+async function relaxSettings({ client }: Run, wanted: AdminNewTopic, survey: PartitionSurvey) {
   const resource = { type: 'topic', name: wanted.name } as const
   const described = await client.retry(() => describeConfigs(client, resource))
   const present = new Map(described.map(one => [one.name, one]))
@@ -209,12 +274,13 @@ async function relaxSettings({ client, terminal }: Run, wanted: AdminNewTopic, s
     } else if (now === value && source === 'topic' && wanted.configs.get(name) !== value)
       resetting.push(changeOf(name, wanted.configs.get(name))) // an interrupted run has left this value
   }
-  const retentionMs = Number(present.get('retention.ms')?.value ?? -1)
-  const expires = retentionMs >= 0 && present.get('cleanup.policy')?.value?.includes('delete')
-  if (expires && nowMs - survey.oldestTimestamp > retentionMs)
-    terminal.note(
-      `retention.ms of ${wanted.name} soon deletes the records from before ${timeText(nowMs - retentionMs)}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
-    )
+  for (const [name, value] of wanted.configs) {
+    const [suspended, now] = [suspensionOf(name, value, survey), present.get(name)?.value]
+    // An existing topic with a third value keeps it.
+    if (suspended === undefined || (now !== value && now !== suspended)) continue
+    relaxing.push(changeOf(name, suspended))
+    resetting.push(changeOf(name, value))
+  }
   const alter = async (changes: readonly AdminConfigChange[]) => {
     const error = changes.length > 0 && (await alterConfigs(client, resource, changes))
     if (error) throw error
