@@ -128,7 +128,7 @@ async function readSubject(registry: RegistryApi, subject: DeclaredSubject): Pro
   const level = config?.compatibilityLevel
   const newLevel = compatibility === level ? undefined : compatibility
   return {
-    hasVersions: (await registry.versionsOf(name)).length > 0,
+    latestVersion: (await registry.versionsOf(name)).at(-1),
     compatibility: level,
     verdicts: await judgeSchemas(registry, files, { newLevel }),
   }

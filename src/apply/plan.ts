@@ -47,7 +47,8 @@ export interface PresentTopic {
 }
 
 export interface PresentSubject {
-  readonly hasVersions: boolean
+  /** Undefined if the subject has no version. */
+  readonly latestVersion: number | undefined
   readonly compatibility: string | undefined
   /** What the registry says about each declared file. */
   readonly verdicts: readonly SchemaVerdict[]
@@ -78,6 +79,8 @@ export interface ApplyPlan {
   readonly steps: readonly ApplyStep[]
   /** The differences that no step can remove. */
   readonly conflicts: readonly DeclarationProblem[]
+  /** What matches the declaration, but may not be what its author expects. */
+  readonly warnings: readonly DeclarationProblem[]
 }
 
 export function planChanges(declaration: Declaration, state: ClusterState): ApplyPlan {
@@ -107,7 +110,16 @@ export function planChanges(declaration: Declaration, state: ClusterState): Appl
         .map(verdict => ({ place, message: [summaryOf(verdict), ...verdict.messages].join(': ') })),
     ),
   ]
-  return { steps, conflicts }
+  const warnings = subjects.flatMap(subject => warningsOf(subject, state.subjects.get(subject.name)!))
+  return { steps, conflicts, warnings }
+}
+
+/** A registry never gives a known schema a new version, so reverting a file does not revert its subject. */
+function warningsOf({ name, place }: DeclaredSubject, { verdicts, latestVersion }: PresentSubject) {
+  const { version } = verdicts.at(-1)!
+  if (version === null || version === latestVersion) return []
+  const message = `this schema is version ${version} of subject ${name}, but clients that ask for the latest one get version ${latestVersion}`
+  return [{ place, message }]
 }
 
 function creationOf(declared: DeclaredTopic): ApplyStep {
@@ -183,14 +195,14 @@ function configurationOf(kind: ConfigurableKind, declared: DeclaredResource, pre
 
 function registrationOf(subject: DeclaredSubject, present: PresentSubject): ApplyStep[] {
   const { name, place, compatibility: level } = subject
-  const common = { name, place, isCreation: !present.hasVersions }
+  const common = { name, place, isCreation: present.latestVersion === undefined }
   const steps: ApplyStep[] = []
   if (level !== undefined && level !== present.compatibility) {
     const description = `set the compatibility of subject ${name}: ${present.compatibility ?? 'default'} → ${level}`
     steps.push({ action: 'set-compatibility', level, description, ...common })
   }
   if (present.verdicts.some(({ version }) => version === null) && !present.verdicts.some(isRefusal)) {
-    const description = `register ${present.hasVersions ? 'a new version' : 'the first version'} of subject ${name}`
+    const description = `register ${common.isCreation ? 'the first version' : 'a new version'} of subject ${name}`
     steps.push({ action: 'register-schema', subject, description, ...common })
   }
   return steps

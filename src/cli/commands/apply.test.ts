@@ -158,6 +158,21 @@ test('refuses an incompatible schema, unless the file also lifts the check', { t
   expect((await apply(file(', compatibility: NONE'))).lines.at(-1)).toContain('done: register a new version')
 })
 
+test('says so if the declared schema is not the latest version', { tags: 'system' }, async () => {
+  const { write, apply } = await start()
+  const file = 'topics: { orders: { schemas: { value: { file: order.avsc } } } }'
+  for (const fields of [[], [{ name: 'id', type: 'int', default: 0 }]]) {
+    await write('order.avsc', record(fields))
+    await apply(file)
+  }
+  expect((await apply(file)).notes).toEqual([])
+  await write('order.avsc', record([]))
+  expect(await apply(file)).toMatchObject({
+    code: 0,
+    notes: [expect.stringMatching(/^cluster.yaml:1:\d+: .*version 1 of subject orders-value.*version 2/)],
+  })
+})
+
 test('registers the files that a Protobuf schema imports', { tags: 'system' }, async () => {
   const { write, run, apply } = await start()
   await write('money.proto', 'syntax = "proto3"; message Money { int32 cents = 1; }')

@@ -103,8 +103,9 @@ async function reconcile(
       import('../../apply/plan.ts'),
       import('../../apply/execute.ts'),
     ])
-  const { steps, conflicts } = planChanges(declaration, await readClusterState(target, declaration))
+  const { steps, conflicts, warnings } = planChanges(declaration, await readClusterState(target, declaration))
   report.steps = steps
+  for (const warning of warnings) terminal.note(problemText(warning))
   // Validation needs the rights to change things, and the passwords. A check for drift needs neither.
   if (options.check) {
     report.problems = conflicts
