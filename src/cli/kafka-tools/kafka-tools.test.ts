@@ -93,6 +93,15 @@ test('kafka-topics creates, lists, describes, extends and deletes topics', async
   expect((await tool('kafka-topics --delete --topic orders --if-exists')).code).toBe(0)
 })
 
+test('kafka-topics matches a name between \\Q and \\E literally, and ignores quotes around it', async () => {
+  const { tool } = await start()
+  for (const name of ['audit.events', 'audit-events']) await tool(`kafka-topics --create --topic ${name}`)
+  for (const pattern of ['\\Qaudit.events\\E', 'a.*\\Q.events', '"audit[.]events"', "'\\Qaudit.\\E.*'"])
+    expect((await tool(`kafka-topics --list --topic ${pattern}`)).lines, pattern).toEqual(['audit.events'])
+  expect((await tool('kafka-topics --delete --if-exists --topic \\Qaudit.events\\E')).code).toBe(0)
+  expect((await tool('kafka-topics --list --topic audit.*')).lines).toEqual(['audit-events'])
+})
+
 describe('the console tools', () => {
   test('create the topic, and pass on keys, empty lines and a last line without an end', async () => {
     const { tool } = await start()

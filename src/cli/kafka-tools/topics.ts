@@ -107,9 +107,19 @@ async function topicsToChange(tool: ToolRun): Promise<KnownTopic[]> {
   )
 }
 
-/** As in Kafka, `--topic` is a regular expression in which a comma separates alternatives. */
+/**
+ * As in Kafka, `--topic` is a regular expression of Java, in which `\Q…\E` encloses literal text. A comma
+ * separates alternatives, and spaces and enclosing quotes are ignored.
+ */
+function parseTopicPattern(text: string): RegExp {
+  const bare = text.replaceAll(',', '|').replaceAll(/ |^["']+|["']+$/g, '')
+  return parseExpression(
+    bare.replaceAll(/\\Q(.*?)(?:\\E|$)/g, (_, literal: string) => literal.replaceAll(/\W/g, '\\$&')),
+  )
+}
+
 async function findMatches(tool: ToolRun, client: KafkaClient): Promise<KnownTopic[]> {
-  const pattern = parseExpression((tool.find('--topic') ?? '.*').replaceAll(',', '|').replaceAll(' ', ''))
+  const pattern = parseTopicPattern(tool.find('--topic') ?? '.*')
   const topics = await listTopics(client, { internal: !tool.has('--exclude-internal') })
   return topics.filter(
     ({ name, isInternal }) => pattern.test(name) && (!isInternal || KAFKA_INTERNAL.includes(name)),
