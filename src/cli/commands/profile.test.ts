@@ -59,6 +59,20 @@ test('another address gets nothing of a profile', async () => {
   expect(await target({}, { LOGGERHEAD_BROKERS: 'other:1' })).toBe('other:1')
 })
 
+test('a command says if a forgotten variable takes the place of the profile in use', async () => {
+  const { cli, home } = await newUser()
+  const notesOf = async (options: ConnectFlags) => {
+    const notes: string[] = []
+    const env = { XDG_CONFIG_HOME: home, LOGGERHEAD_BROKERS: 'other:1' }
+    await settingsFor(options, { env, note: line => notes.push(line) })
+    return notes
+  }
+  expect(await notesOf({})).toEqual(['LOGGERHEAD_BROKERS takes precedence over the profile test'])
+  expect(await notesOf({ brokers: 'third:1' })).toEqual([])
+  await cli('profile use --none')
+  expect(await notesOf({})).toEqual([])
+})
+
 test('variables supply only the password that a profile lacks', async () => {
   const { target } = await newUser()
   const env = { LOGGERHEAD_USER: 'eve', LOGGERHEAD_PASSWORD: 'set', LOGGERHEAD_TOKEN: 'token' }

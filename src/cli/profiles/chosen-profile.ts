@@ -30,7 +30,7 @@ export async function chooseProfile(
   const option = rivalOption(options)
   if (options.profile !== undefined) return unrivalled({ name: options.profile, origin: '--profile' }, option)
   if (option) return undefined
-  const variable = ['LOGGERHEAD_BROKERS', 'LOGGERHEAD_COMMAND_CONFIG'].find(name => env[name])
+  const variable = rivalVariable(env)
   if (env.LOGGERHEAD_PROFILE)
     return unrivalled({ name: env.LOGGERHEAD_PROFILE, origin: 'LOGGERHEAD_PROFILE' }, variable)
   const name = variable ? undefined : await new ProfileFolder(env).current()
@@ -43,18 +43,31 @@ function rivalOption({ brokers, commandConfig, property = [] }: ConnectFlags): s
   return property.some(namesBrokers) ? '-X bootstrap.servers' : undefined
 }
 
+function rivalVariable(env: Terminal['env']): string | undefined {
+  return ['LOGGERHEAD_BROKERS', 'LOGGERHEAD_COMMAND_CONFIG'].find(name => env[name])
+}
+
 function unrivalled(choice: Choice, rival: string | undefined): Choice {
   if (rival) throw new UsageError(`${choice.origin} and ${rival} both name a cluster: remove one of them`)
   return choice
 }
 
-/** Returns the settings of a command. If it uses a profile that its command line does not name, says so. */
+/**
+ * Returns the settings of a command. Says so if it uses a profile that its command line does not name, or
+ * if a variable takes the place of the profile in use.
+ */
 export async function settingsFor(
   options: ConnectFlags,
   { env, note }: Pick<Terminal, 'env' | 'note'>,
 ): Promise<ClientSettings> {
   const choice = await chooseProfile(options, env)
-  if (!choice) return ClientSettings.load(options, env)
+  if (!choice) {
+    const variable = rivalOption(options) ? undefined : rivalVariable(env)
+    // The command does not need the profiles, so an unreadable folder must not stop it.
+    const unused = variable && (await new ProfileFolder(env).current().catch(() => undefined))
+    if (unused) note(`${variable} takes precedence over the profile ${unused}`)
+    return ClientSettings.load(options, env)
+  }
   const { name, origin } = choice
   const file = await new ProfileFolder(env).require(name, origin)
   const settings = await ClientSettings.loadProfile(file, options, env)
