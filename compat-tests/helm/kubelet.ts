@@ -22,6 +22,7 @@ interface Metadata {
   readonly name: string
   readonly namespace: string
   readonly uid: string
+  readonly resourceVersion?: string
   readonly labels?: Texts
   readonly deletionTimestamp?: string
 }
@@ -206,9 +207,17 @@ export class Kubelet {
     return (await this.#server.call('GET', `/api/v1/namespaces/${metadata.namespace}/secrets/${name}`)).data!
   }
 
-  async #uidOf({ metadata }: Pod, claim: string): Promise<string> {
-    const path = `/api/v1/namespaces/${metadata.namespace}/persistentvolumeclaims/${claim}`
-    return (await this.#server.call<{ metadata: Metadata }>('GET', path)).metadata.uid
+  /** Reports that a claim has a volume, for which Helm may wait. Returns the claim's uid. */
+  async #bind({ metadata }: Pod, name: string): Promise<string> {
+    const path = `/api/v1/namespaces/${metadata.namespace}/persistentvolumeclaims/${name}`
+    const claim = await this.#server.call<{ metadata: Metadata }>('GET', path)
+    const { resourceVersion: _, ...anyVersion } = claim.metadata
+    await this.#server.call('PUT', `${path}/status`, {
+      ...claim,
+      metadata: anyVersion,
+      status: { phase: 'Bound' },
+    })
+    return claim.metadata.uid
   }
 
   async #folderOf(
@@ -218,7 +227,7 @@ export class Kubelet {
     const { uid } = pod.metadata
     const folder = join(
       this.#machine.volumes,
-      claim ? await this.#uidOf(pod, claim.claimName) : `${uid}-${name}`,
+      claim ? await this.#bind(pod, claim.claimName) : `${uid}-${name}`,
     )
     mkdirSync(folder, { recursive: true })
     chownSync(folder, 0, pod.spec.securityContext.fsGroup ?? 0)
