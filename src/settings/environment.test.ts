@@ -113,6 +113,19 @@ test('derived listeners are open at every address, for IPv6 too', () => {
   ])
 })
 
+test('no derived setting overrides a mounted file', () => {
+  const mounting = (text: string, env: Record<string, string>) =>
+    loadConfig({ files: [...files, { path: 'mounted', text }], env }).listeners
+  expect(
+    mounting('listeners=PLAINTEXT://127.0.0.1:9000', {
+      KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://kafka:9092',
+    }),
+  ).toMatchObject([{ bindHosts: ['127.0.0.1'], port: 9000, advertised: { host: 'kafka', port: 9092 } }])
+  expect(
+    mounting('advertised.listeners=PLAINTEXT://kafka:9092', { KAFKA_ADVERTISED_HOST_NAME: 'other' }),
+  ).toMatchObject([{ advertised: { host: 'kafka' } }])
+})
+
 test('an empty variable is not set', () => {
   expect(
     placesOf({ KAFKA_LISTENERS: '', KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:19092' }),

@@ -116,9 +116,12 @@ const clusterIds = ['CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
 
 /**
  * Returns all settings from the environment of a container. If a name occurs more than once, the last entry
- * takes precedence.
+ * takes precedence. `mounted` has the names that the user's files set, which no derived setting overrides.
  */
-export function containerSettings(env: NodeJS.ProcessEnv): EnvironmentSetting[] {
+export function containerSettings(
+  env: NodeJS.ProcessEnv,
+  mounted: ReadonlySet<string>,
+): EnvironmentSetting[] {
   const settings = environmentSettings(env).flatMap(withoutGaps)
   const find = (name: string) => settings.findLast(setting => setting.name === name)
   const clusterId = clusterIds.find(variable => env[variable])
@@ -126,15 +129,16 @@ export function containerSettings(env: NodeJS.ProcessEnv): EnvironmentSetting[] 
     settings.push({ name: 'loggerhead.cluster.id', text: env[clusterId]!, variable: clusterId })
   const listeners = find('listeners')
   // Kafka then advertises the container's own name, so the clients are other containers.
-  if (listeners && find('controller.listener.names') && !find('loggerhead.advertised.host'))
+  const hasHost = find('loggerhead.advertised.host') || mounted.has('loggerhead.advertised.host')
+  if (listeners && find('controller.listener.names') && !hasHost)
     settings.push({ ...listeners, name: 'loggerhead.advertised.host', text: '' })
-  if (listeners) return settings
+  if (listeners || mounted.has('listeners')) return settings
 
   const advertised = find('advertised.listeners')
   const host = env.KAFKA_ADVERTISED_HOST_NAME
   if (advertised) {
     settings.push({ ...advertised, name: 'listeners', text: withoutHosts(advertised.text) })
-  } else if (host) {
+  } else if (host && !mounted.has('advertised.listeners')) {
     const text = `PLAINTEXT://${host}:${env.KAFKA_ADVERTISED_PORT || 9092}`
     settings.push({ name: 'advertised.listeners', text, variable: 'KAFKA_ADVERTISED_HOST_NAME' })
   }

@@ -343,7 +343,7 @@ export class Config implements StartupSettings {
 /** Returns the settings of all sources. If a name occurs more than once, the last entry takes precedence. */
 export function rawSettings(sources: ConfigSources, problems: string[] = []): WrittenSetting[] {
   const { files = [], env = {}, flags = [], overrides = {}, table = settingsTable } = sources
-  const ofFiles = files.flatMap(file => fileSettings(file, problems))
+  const byFile = files.map(file => fileSettings(file, problems))
   const ofProgram = [
     ...flags.map(({ text, flag, ...rest }) => ({ ...rest, raw: text, origin: flag })),
     ...Object.entries(overrides).map(([name, value]) => ({
@@ -353,13 +353,16 @@ export function rawSettings(sources: ConfigSources, problems: string[] = []): Wr
     })),
   ]
   const withEnvironment = (settings: readonly EnvironmentSetting[]) => [
-    ...ofFiles,
+    ...byFile.flat(),
     ...settings.map(({ name, text, variable }) => ({ name, raw: text, origin: variable })),
     ...ofProgram,
   ]
   const plain = withEnvironment(environmentSettings(env))
   const isContainer = isOn('loggerhead.container', plain)
-  const all = isContainer ? [...imageSettings(table), ...withEnvironment(containerSettings(env))] : plain
+  // The file that turns this mode on has the image's defaults.
+  const mounted = byFile.filter(settings => !isOn('loggerhead.container', settings)).flat()
+  const ofContainer = () => containerSettings(env, new Set(mounted.map(({ name }) => name)))
+  const all = isContainer ? [...imageSettings(table), ...withEnvironment(ofContainer())] : plain
   const withMode = isOn('loggerhead.dev', all) ? [...devSettingsOf(table, isContainer), ...all] : all
   return [...withMode, ...switchedAddresses(withMode, table, isContainer)]
 }
