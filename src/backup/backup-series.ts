@@ -5,6 +5,8 @@
  * - A backup has its name only while it is complete. While it is written or deleted, it ends with `.partial`.
  * - Only a newer good backup displaces a good one, and only one of the same cluster UUID. So a broker that
  *   has lost its data and begun again deletes none of the backups that have this data.
+ * - In a cluster, only the backup of a running broker is good, because only then is it compared with the
+ *   leaders. A broker that was stopped while it filled a new disk has the UUID, but not the records.
  */
 import { type Clock, pause } from '../base/clock.ts'
 import { formatClusterIdentity } from '../base/cluster-identity.ts'
@@ -47,7 +49,7 @@ export class BackupSeries {
     try {
       await this.#removePartial()
       const path = await this.#newPath(options.clock)
-      const made = await backUp({ ...options, to: path + PARTIAL_SUFFIX })
+      const made = await backUp({ ...options, to: path + PARTIAL_SUFFIX, requiresRunningMember: true })
       await disk.rename(path + PARTIAL_SUFFIX, path)
       await disk.syncDirectory(folder)
       const renamed = (inside: string) => path + inside.slice(path.length + PARTIAL_SUFFIX.length)

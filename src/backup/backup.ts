@@ -57,6 +57,11 @@ export interface BackupOptions {
    */
   to: string
   /**
+   * Whether it is a flaw if the broker is a stopped member of a cluster. Nobody knows how much its replicas
+   * lack: it may have stopped a week ago, or while it was filling a new disk.
+   */
+  requiresRunningMember?: boolean
+  /**
    * Called after each piece of data was copied, with the size of this piece in bytes. If this function throws
    * an error, the backup is cancelled.
    */
@@ -134,6 +139,10 @@ export async function backUp(options: BackupOptions): Promise<BackupResult> {
     ...copied,
   }
   for (const directory of directories) await finish(options, directory, done)
+  // A broker that has received no metadata yet does not know the other members.
+  const isMember = done.brokers > 1 || !done.partitions.some(isFilledMetadata)
+  if (options.requiresRunningMember && isMember && !wasRunning)
+    done.flaws.push('the broker is stopped, so its replicas may lack records that the cluster has')
   for (const { to } of directories) {
     await writeManifest(disk, to, manifestOf(done))
     await disk.remove(`${to}/${INCOMPLETE_FILE}`)
@@ -149,6 +158,10 @@ export function manifestOf({ timeMs, flaws, damaged, wasRunning, brokers }: Back
     isConsistent: flaws.length === 0 && (wasRunning || brokers === 1),
     problems: [...damaged.map(({ name }) => `${name} is damaged`), ...flaws],
   }
+}
+
+function isFilledMetadata({ name, endOffset }: RestoredPartition): boolean {
+  return name === folderName(METADATA_TOPIC, 0) && endOffset > 0
 }
 
 async function begin({ disk, from, to }: BackupOptions): Promise<CopiedDirectory[]> {

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runCommand, runOnTerminal } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { createBroker } from '../../index.ts'
+import { createBroker, createCluster } from '../../index.ts'
 import { run } from '../main.ts'
 
 const loggerhead = (line: string) => runCommand(line.split(' '))
@@ -74,6 +74,21 @@ test('neither damaged backups nor those of a broker that has begun again displac
   expect((await loggerhead(`restore ${folder}/all --data ${folder}/new`)).notes[0]).toContain(
     'different clusters',
   )
+})
+
+test('backups of a stopped member of a cluster do not displace one from when it ran', async () => {
+  const folder = await temporaryFolder()
+  const line = `backup ${folder}/all --keep 1 -d ${folder}/data/1`
+  {
+    await using _ = await createCluster({ nodes: 2, dev: true, dataDir: `${folder}/data`, topics: ['fruit'] })
+    expect((await loggerhead(line)).code).toBe(0)
+  }
+  const [good] = namesIn(folder)
+  const { code, notes } = await loggerhead(line)
+  expect([code, notes]).toEqual([1, [expect.stringContaining('the broker is stopped')]])
+  const chosen = await loggerhead(`restore ${folder}/all --data ${folder}/new --dry-run`)
+  expect(chosen.lines[0]).toContain(good)
+  expect((await loggerhead(`backup ${folder}/by-hand -d ${folder}/data/1`)).code).toBe(0)
 })
 
 test('--every repeats the backup until it is interrupted', async () => {
