@@ -51,7 +51,8 @@ export interface FileOpenOptions {
   /**
    * The modes `read` and `write` require that the file exists. The modes `create` and `replace` create the
    * file if it does not exist. If it exists, `replace` empties it, and `create` keeps its contents. The mode
-   * `exclusive` creates the file, and rejects with code EEXIST if it exists.
+   * `exclusive` creates the file, and rejects with code EEXIST if it exists. `replace` rejects with code
+   * ELOOP if the file is a symbolic link.
    */
   mode: 'read' | 'write' | 'create' | 'replace' | 'exclusive'
   /**

@@ -249,7 +249,7 @@ async function clear(disk: Disk, root: string): Promise<void> {
 }
 
 /** Lists what a broker needs of a folder. It rebuilds the rest, such as the storage engines. */
-async function listNeeded(disk: Disk, root: string): Promise<string[]> {
+export async function listNeeded(disk: Disk, root: string): Promise<string[]> {
   const isNeeded = (name: string) =>
     [META_FILE, CHECKPOINT_FILE, JOURNAL_FOLDER].includes(name) ||
     name.endsWith('-offset-checkpoint') ||

@@ -1,5 +1,5 @@
 /** Lets a command that runs as root leave its files to the user of a service. */
-import { lchown, mkdir, readdir, stat } from 'node:fs/promises'
+import { lchown, lstat, mkdir, readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isIgnoredFile } from '../disk.ts'
 import { OWNER_ONLY } from './file-calls.ts'
@@ -42,4 +42,15 @@ export async function giveFolder(path: string, owner: FileOwner): Promise<void> 
     else await giveFile(join(path, entry.name), owner)
   }
   await giveFile(`${path}/.`, owner)
+}
+
+/** Returns a symbolic link at or below a path, or undefined if there is none. */
+export async function findLink(path: string): Promise<string | undefined> {
+  const found = await lstat(path)
+  if (found.isSymbolicLink()) return path
+  for (const entry of found.isDirectory() ? await readdir(path, { withFileTypes: true }) : []) {
+    const link = entry.isFile() ? undefined : await findLink(join(path, entry.name))
+    if (link) return link
+  }
+  return undefined
 }

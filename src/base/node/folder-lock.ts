@@ -17,7 +17,16 @@
  *   the new file itself (`renew`). If a broker finds a name in `.lock-holder` but no `.lock`, it first waits
  *   long enough for the holder to do this.
  */
-import { chmodSync, existsSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  existsSync,
+  openSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -173,7 +182,15 @@ class FolderLock implements DirectoryLock {
     if (this.#options.isShared) return
     this.#isNoted = false
     try {
-      writeFileSync(join(this.#path, '.lock-holder'), text, { mode: OWNER_ONLY.file })
+      // Root must not follow a link that the owner of the folder has put there.
+      const { O_CREAT, O_NOFOLLOW = 0, O_TRUNC, O_WRONLY } = constants
+      const flags = O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW
+      const descriptor = openSync(join(this.#path, '.lock-holder'), flags, OWNER_ONLY.file)
+      try {
+        writeFileSync(descriptor, text)
+      } finally {
+        closeSync(descriptor)
+      }
       this.#isNoted = true
     } catch {
       // If `.lock-holder` contains no name, other brokers report "another process" as the holder of the lock.

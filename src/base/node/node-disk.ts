@@ -22,14 +22,25 @@ import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
 import { TaskThread, ThreadLostError } from './task-thread.ts'
 
-const { O_CREAT, O_DIRECT, O_DSYNC, O_EXCL, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
+const {
+  O_CREAT,
+  O_DIRECT,
+  O_DSYNC,
+  O_EXCL,
+  O_NOFOLLOW = 0,
+  O_NONBLOCK = 0,
+  O_RDONLY,
+  O_RDWR,
+  O_TRUNC,
+} = fs.constants
 
 const FLAGS: Record<FileOpenOptions['mode'], number> = {
   // Otherwise a named pipe would hold a thread of the pool until somebody writes to it.
   read: O_RDONLY | O_NONBLOCK,
   write: O_RDWR,
   create: O_RDWR | O_CREAT,
-  replace: O_RDWR | O_CREAT | O_TRUNC,
+  // Root runs commands in folders of the broker's user, who could otherwise make it empty any file.
+  replace: O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW,
   exclusive: O_RDWR | O_CREAT | O_EXCL,
 }
 

@@ -3,8 +3,8 @@
  *
  * @module-tag system
  */
-import { existsSync, readdirSync, statSync } from 'node:fs'
-import { chown, mkdir, rm, writeFile } from 'node:fs/promises'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { chown, mkdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand, runOnTerminal } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -89,6 +89,15 @@ test('backups of a stopped member of a cluster do not displace one from when it 
   const chosen = await loggerhead(`restore ${folder}/all --data ${folder}/new --dry-run`)
   expect(chosen.lines[0]).toContain(good)
   expect((await loggerhead(`backup ${folder}/by-hand -d ${folder}/data/1`)).code).toBe(0)
+})
+
+test('a link in the data folder does not make the command overwrite another file', async () => {
+  const folder = await temporaryFolder()
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  await writeFile(`${folder}/other`, 'precious')
+  await symlink(`${folder}/other`, `${folder}/data/backup-status.tmp`)
+  expect((await scheduled(folder, 1)).code).toBe(0)
+  expect(readFileSync(`${folder}/other`, 'utf8')).toBe('precious')
 })
 
 test('--every repeats the backup until it is interrupted', async () => {

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { globSync, readFileSync, statSync } from 'node:fs'
-import { chown, cp, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { chown, cp, mkdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -94,6 +94,26 @@ test('refuses a backup that is unfinished, incomplete, damaged or of a newer ver
     expect(filesIn(`${folder}/new`)).toEqual([])
   }
 })
+
+test('refuses a backup with a link, through which root would give any file to the broker', async () => {
+  const folder = await backedUp()
+  await writeFile(`${folder}/secret`, 'only for root')
+  await symlink(`${folder}/secret`, `${folder}/monday/fruit-0/notes`)
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/new --partial`, /notes is a symbolic link/)
+  expect(filesIn(`${folder}/new`)).toEqual([])
+})
+
+test.each(['.lock-holder', 'restore-incomplete.tmp'])(
+  'writes through no link with the name %s',
+  async name => {
+    const folder = await backedUp()
+    await writeFile(`${folder}/other`, 'precious')
+    await mkdir(`${folder}/new`)
+    await symlink(`${folder}/other`, `${folder}/new/${name}`)
+    await loggerhead(`restore ${folder}/monday --data ${folder}/new`)
+    expect(await readFile(`${folder}/other`, 'utf8')).toBe('precious')
+  },
+)
 
 test('--partial restores the intact partitions of a damaged backup', async () => {
   const folder = await temporaryFolder()

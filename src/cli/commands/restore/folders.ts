@@ -2,6 +2,7 @@
 import { SNAPSHOT_COPY } from '../../../backup/backup.ts'
 import {
   inspectTargets,
+  listNeeded,
   type RestoreTarget,
   restoreFolders,
 } from '../../../backup/restore/restore-folders.ts'
@@ -9,7 +10,7 @@ import { planRestore, type RestorePlan } from '../../../backup/restore/restore-p
 import { openBackups } from '../../../backup/restore/stored-backup.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { type Disk, parentOf } from '../../../base/disk.ts'
-import { findServiceOwner, giveFolder, makeOwnedFolder } from '../../../base/node/file-owner.ts'
+import { findLink, findServiceOwner, giveFolder, makeOwnedFolder } from '../../../base/node/file-owner.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { NodeRandom } from '../../../base/node/node-random.ts'
@@ -45,6 +46,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   const absolute = paths.map(path => disk.absolute(path))
   const plan = planRestore(await openBackups({ disk, clock }, absolute, terminal.note))
   const targets = await findTargets(disk, options, plan)
+  await requireNoLinks(disk, plan)
   const bytes = await inspectTargets(disk, plan, targets)
   const own = plan.backups.filter(backup => targets.some(({ nodeId }) => nodeId === backup.nodeId))
   const steps = await nextSteps(disk, plan, terminal.command)
@@ -116,6 +118,18 @@ async function findTargets(
       `${primary.path} is the backup of broker ${primary.nodeId}, which ran alone, but node.id is ${nodeId}: set node.id=${primary.nodeId}`,
     )
   return [{ nodeId, roots }]
+}
+
+/** Through a link, root would copy any file of the machine into the data folder, and give it away. */
+async function requireNoLinks(disk: Disk, { backups }: RestorePlan): Promise<void> {
+  for (const { root } of backups.flatMap(({ folders }) => folders))
+    for (const name of await listNeeded(disk, root)) {
+      const link = await findLink(`${root}/${name}`)
+      if (link)
+        throw new InputError(
+          `${link} is a symbolic link, which loggerhead backup never writes. If you have made it, replace it with the files that it points to`,
+        )
+    }
 }
 
 /** Describes what the backups lack as a set. */
