@@ -9,6 +9,7 @@ import { OperatedCluster } from '../../../test/support/fixtures/operated-cluster
 import { backUpHost, type KeptBackup, snapshotOf } from '../../../test/support/fixtures/simulated-restore.ts'
 import { withFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { targetNodesOf } from '../../cluster/metadata/metadata-image.ts'
 import { findFolderOwner } from '../../storage/directory/data-folder.ts'
 import { inspectTargets, restoreFolders } from './restore-folders.ts'
@@ -121,6 +122,19 @@ test('a partition that no backup has is named, and begins again if the restore g
     await expectWorking(world)
     await world.append('elsewhere', 'new')
     expect(replicasOf(world, 'elsewhere')[0]).toHaveLength(2)
+  }))
+
+test('a partition is named if its only copy is from a broker that stopped while it was being filled', () =>
+  OperatedCluster.play(async world => {
+    await world.cluster.createTopic('moving', [[1, 2]])
+    for (let count = 0; count < 4; count++) await world.append('moving', 'x'.repeat(900_000))
+    await reassignPartitions(world.cluster.client, [{ topic: 'moving', partition: 0, nodes: [1, 2, 3] }])
+    const filled = () => [...world.node(3).partitions].find(({ topic }) => topic === 'moving')?.log.endOffset
+    await world.cluster.until(() => (filled() ?? 0) > 0)
+    world.kill(1, 2)
+    await world.stop(3)
+    const plan = await restoreAll(world, [await snapshotOf(world.host(3).boot().disk, ['/data'])])
+    expect(plan).toMatchObject({ missing: [], unfilled: ['moving-0'] })
   }))
 
 test('brokers with two log directories are restored', () =>

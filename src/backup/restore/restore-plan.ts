@@ -26,6 +26,8 @@ export interface RestorePlan {
   readonly backups: readonly StoredBackup[]
   /** The names of the partitions that no backup has, such as `orders-2`. */
   readonly missing: readonly string[]
+  /** The names of the partitions whose only copies are new replicas, which may have been far behind. */
+  readonly unfilled: readonly string[]
 }
 
 /** The copy of a partition in a backup. */
@@ -44,13 +46,23 @@ export function planRestore(given: readonly StoredBackup[]): RestorePlan {
   const primary = ranked[0]!
   const used = new Set([primary])
   const missing: string[] = []
+  const unfilled: string[] = []
   for (const topic of primary.metadata.topics)
     for (const index of topic.partitions.keys()) {
       const source = findSource(ranked, topic, index)
       if (source) used.add(source.backup)
       else missing.push(`${topic.name}-${index}`)
+      if (source && hasOnlyLearners(ranked, topic, index)) unfilled.push(`${topic.name}-${index}`)
     }
-  return { primary, backups: ranked.filter(one => used.has(one)), missing }
+  return { primary, backups: ranked.filter(one => used.has(one)), missing, unfilled }
+}
+
+/** A backup of one moment has waited until its learners had all records. */
+function hasOnlyLearners(backups: readonly StoredBackup[], topic: TopicImage, index: number): boolean {
+  const { learners } = topic.partitions[index]!
+  return backups
+    .flatMap(backup => findCopy(backup, topic, index) ?? [])
+    .every(({ backup, replica }) => !backup.isConsistent && learners.includes(replica))
 }
 
 /** Returns the best copy of a partition, or undefined if there is none. `backups` begin with the primary. */

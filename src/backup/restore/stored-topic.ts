@@ -96,6 +96,8 @@ async function openLog(
 function gapOf(plan: RestorePlan, topic: TopicImage, index: number, log: PartitionLog | undefined) {
   const name = `${topic.name}-${index}`
   if (plan.missing.includes(name)) return `no backup has ${name}. Name the backups of the other brokers too`
+  if (plan.unfilled.includes(name))
+    return `${name} may lack records, because the broker was still copying it from the others`
   if (log?.damage) return `${name} would get no records: ${log.damage.message}`
   const { metadata } = plan.primary
   if (metadata.configsOf(ConfigResourceCode.TOPIC, topic.name).has(MOUNT_SOURCE))

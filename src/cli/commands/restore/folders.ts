@@ -133,11 +133,15 @@ async function requireNoLinks(disk: Disk, { backups }: RestorePlan): Promise<voi
 }
 
 /** Describes what the backups lack as a set. */
-function gapsOf({ backups, missing }: RestorePlan): string[] {
+function gapsOf({ backups, missing, unfilled }: RestorePlan): string[] {
   const gaps: string[] = []
   if (missing.length > 0)
     gaps.push(
       `no backup has ${partitionsText(missing.length)}, which would lose all records: ${namesText(missing)}. Name the backups of the other brokers and log directories too`,
+    )
+  if (unfilled.length > 0)
+    gaps.push(
+      `${partitionsText(unfilled.length)} may lack records, because the broker was still copying them from the others: ${namesText(unfilled)}`,
     )
   const byTime = backups.toSorted((a, b) => a.timeMs - b.timeMs)
   const [oldest, newest] = [byTime[0]!, byTime.at(-1)!]
