@@ -28,6 +28,14 @@ export interface ApplyTarget {
 }
 
 const REQUESTS_IN_FLIGHT = 16
+/** What the caller needs to read each kind of thing. Kafka's refusals do not say it. */
+const RIGHTS: Readonly<Record<string, string>> = {
+  topic: 'DESCRIBE on the topic, and DESCRIBE_CONFIGS if it has declared settings',
+  group: 'DESCRIBE_CONFIGS on the group',
+  users: 'DESCRIBE on the cluster',
+  ACLs: 'DESCRIBE on the cluster',
+  quotas: 'DESCRIBE_CONFIGS on the cluster',
+}
 const ALL_ACLS = {
   resourceType: ResourceType.ANY,
   resourceName: null,
@@ -51,7 +59,7 @@ export async function readClusterState(target: ApplyTarget, declaration: Declara
     [first]: readonly { place: string }[],
     what: string,
     list: () => Promise<T[]>,
-  ) => (first ? blaming(first.place, what, list) : [])
+  ) => (first ? blaming(first.place, what, RIGHTS[what], list) : [])
   const [allUsers, allAcls, allQuotas] = [
     await listIfDeclared(users, 'users', () => listUsers(client)),
     await listIfDeclared(acls, 'ACLs', () => findAcls(client, [ALL_ACLS])),
@@ -68,11 +76,17 @@ export async function readClusterState(target: ApplyTarget, declaration: Declara
 }
 
 /** Runs a request. A lasting refusal becomes an `ApplyRefusedError` with the place of its cause. */
-async function blaming<T>(place: string, what: string, request: () => Promise<T>): Promise<T> {
+async function blaming<T>(
+  place: string,
+  what: string,
+  right: string | undefined,
+  request: () => Promise<T>,
+): Promise<T> {
   try {
     return await request()
   } catch (error) {
-    const reason = findRefusal(error)
+    const isDenied = right && error instanceof KafkaError && error.error.endsWith('_AUTHORIZATION_FAILED')
+    const reason = isDenied ? `this needs the right ${right} (${error.error})` : findRefusal(error)
     throw reason === undefined ? error : new ApplyRefusedError([{ place, message: `${what}: ${reason}` }])
   }
 }
@@ -95,7 +109,7 @@ async function readEach<Item extends { name: string; place: string }, Result>(
 ): Promise<Map<string, Result>> {
   const results = new Map<string, Result>()
   const readOne = async (item: Item) =>
-    results.set(item.name, await blaming(item.place, `${kind} ${item.name}`, () => read(item)))
+    results.set(item.name, await blaming(item.place, `${kind} ${item.name}`, RIGHTS[kind], () => read(item)))
   for (let at = 0; at < items.length; at += REQUESTS_IN_FLIGHT)
     await Promise.all(items.slice(at, at + REQUESTS_IN_FLIGHT).map(readOne))
   return results

@@ -158,7 +158,7 @@ function conflictsOf({ name, partitions, replicas }: DeclaredTopic, present: Pre
   if (replicas && replicas.value !== present.replicas)
     conflicts.push({
       place: replicas.place,
-      message: `topic ${name} has the replication factor ${present.replicas}, and apply moves no replicas: declare ${present.replicas}, or first change it to ${replicas.value} with loggerhead cluster balance --replicas`,
+      message: `topic ${name} has the replication factor ${present.replicas}, and apply moves no replicas: omit replicas to accept any factor, or first run loggerhead cluster balance --replicas ${replicas.value} with at least that many brokers`,
     })
   return conflicts
 }

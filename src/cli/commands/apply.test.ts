@@ -123,7 +123,7 @@ test.each([
   ],
   ['  b:\n    replicas: 3', /^cluster.yaml:4:5: .*INVALID_REPLICATION_FACTOR/],
   ['  old:\n    partitions: 1', /^cluster.yaml:4:5: topic old has 2 partitions/],
-  ['  old:\n    replicas: 2', /^cluster.yaml:4:5: topic old has the replication factor 1/],
+  ['  old:\n    replicas: 2', /^cluster.yaml:4:5: topic old has the replication factor 1.*omit replicas/],
   ['  old:\n    partitions: 9999999', /^cluster.yaml:4:5: cannot add partitions/],
   [
     'groups:\n  g:\n    config:\n      share.session.timeout.ms: 1',
@@ -195,6 +195,30 @@ test('creates all ACLs even if the first one locks the caller out, and then chan
   expect(broker.topics()).toEqual([])
 })
 
+test.each([
+  ['topics: { a: {} }', 'topic a: .*DESCRIBE on the topic'],
+  [
+    'groups: { g: { config: { share.record.lock.duration.ms: 45s } } }',
+    'group g: .*DESCRIBE_CONFIGS on the group',
+  ],
+  ['acls: [{ principal: app, allow: read, topic: a }]', 'ACLs: .*DESCRIBE on the cluster'],
+  ['quotas: [{ user: app, producer_byte_rate: 1MiB }]', 'quotas: .*DESCRIBE_CONFIGS on the cluster'],
+])('names the right that the caller lacks to check %s', async (text, reason) => {
+  const { apply } = await start({ config: { 'super.users': 'User:root' } })
+  const { code, notes } = await apply(text, '--check')
+  expect([code, notes]).toEqual([1, [expect.stringMatching(reason)]])
+})
+
+test('names the default profile once, although the registry uses it too', { tags: 'system' }, async () => {
+  const { broker } = await start()
+  const env = { XDG_CONFIG_HOME: await temporaryFolder() }
+  await runCommand(['profile', 'create', 'lab', '--brokers', broker.address], { env })
+  await runCommand(['profile', 'use', 'lab'], { env })
+  const input = `topics: { a: { schemas: { value: { type: avro, text: '${record([])}' } } } }`
+  const { code, notes } = await runCommand(['apply', '-'], { env, input })
+  expect([code, notes]).toEqual([0, [`profile lab (${broker.address})`]])
+})
+
 test('names the line of the ACLs if the cluster has no authorizer', async () => {
   const { broker, apply } = await start({ config: { 'authorizer.class.name': undefined } })
   const { code, notes } = await apply(
@@ -226,6 +250,8 @@ test('works with three brokers that require TLS, a login and ACLs', { tags: 'sys
   const refused = await runAs('app', 'hunter2', ...apply)
   expect([refused.code, refused.notes[0]]).toEqual([
     1,
-    expect.stringMatching(/c.yaml:\d+.*AUTHORIZATION_FAILED/),
+    expect.stringMatching(
+      /c.yaml:\d+.*users: this needs the right DESCRIBE on the cluster .*AUTHORIZATION_FAILED/,
+    ),
   ])
 })

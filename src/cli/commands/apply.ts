@@ -9,7 +9,12 @@ import type { ApplyStep } from '../../apply/plan.ts'
 import { ApplyRefusedError, type DeclarationProblem, problemText } from '../../apply/problems.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { isConfirmed } from '../confirm.ts'
-import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import {
+  type ClusterFlags,
+  type ConnectTerminal,
+  clientProvider,
+  withClusterFlags,
+} from '../connect/cluster-flags.ts'
 import { REGISTRY, withUrlOption } from '../connect/services.ts'
 import { printResult } from '../output/results.ts'
 import { connectRegistry } from '../schemas/registry-client.ts'
@@ -76,9 +81,11 @@ async function apply(run: CommandRun<ApplyOptions>, file: string): Promise<void>
     : loadDeclarationFile(file, inputs))
   const report: ApplyReport = { steps: [], done: new Set(), problems: [] }
   let registry: ReturnType<ApplyTarget['registry']> | undefined
-  const connect = () => (registry ??= connectRegistry(options, terminal))
+  const connecting = withoutRepeatedNotes(terminal)
+  const connect = () => (registry ??= connectRegistry(options, connecting))
   try {
-    await withClient(run, client => reconcile(run, { client, registry: connect }, declaration, report))
+    const withClient = await clientProvider(options, connecting)
+    await withClient(client => reconcile(run, { client, registry: connect }, declaration, report))
   } catch (error) {
     if (!(error instanceof ApplyRefusedError)) {
       if (report.done.size > 0) await printReport(run, report)
@@ -88,6 +95,19 @@ async function apply(run: CommandRun<ApplyOptions>, file: string): Promise<void>
     terminal.exit(1)
   }
   await printReport(run, report)
+}
+
+/** The connections to the brokers and to the registry would both name the profile. */
+function withoutRepeatedNotes({ env, askSecret, note }: Terminal): ConnectTerminal {
+  const printed = new Set<string>()
+  return {
+    env,
+    askSecret,
+    note(line) {
+      if (!printed.has(line)) note(line)
+      printed.add(line)
+    },
+  }
 }
 
 async function reconcile(
