@@ -163,6 +163,25 @@ test.runIf(process.getuid?.() === 0)('as root, gives the files to the owner of t
   expect(new Set(owners)).toEqual(new Set([10_001]))
 })
 
+test('says how the backup of a single broker becomes a cluster with --nodes', async () => {
+  const folder = await backedUp()
+  const lines = await succeed(`restore ${folder}/monday --data ${folder}/new --nodes 3`)
+  expect(lines.join('\n')).toMatch(/1\. .*loggerhead start --nodes 3.*cluster balance --replicas 3/s)
+})
+
+test('does not guess which broker of a cluster a file without node.id is for', async () => {
+  const folder = await temporaryFolder()
+  {
+    await using _ = await createCluster({ nodes: 2, dev: true, dataDir: `${folder}/old` })
+    await succeed(`backup ${folder}/monday --data ${folder}/old/1`)
+  }
+  await writeFile(`${folder}/server.properties`, `log.dirs=${folder}/new`)
+  const line = `restore ${folder}/monday --config ${folder}/server.properties`
+  await expectRefusal(line, /server.properties has no node.id.*--set node.id=ID/)
+  expect((await succeed(`${line} --set node.id=2`)).join()).toContain('needs no data from the backup')
+  expect(filesIn(`${folder}/new`)).toEqual([])
+})
+
 describe('with more brokers than replicas', () => {
   test('needs the backups of all brokers, and restores them in one command', async () => {
     const folder = await temporaryFolder()

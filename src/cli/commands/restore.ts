@@ -29,7 +29,7 @@ the data, and the others copy from it.
 
 Examples:
   loggerhead restore /backups/monday --data /var/lib/loggerhead
-  loggerhead restore /backups --config server.properties --dry-run   check the newest backup, and show the plan
+  loggerhead restore /backups --data /tmp/empty --dry-run            check the newest backup, and show the plan
   loggerhead restore /backups/monday --data cluster --nodes 3        for start --nodes 3 --data cluster
   loggerhead restore /backups/monday --topic orders --as orders-monday`
 

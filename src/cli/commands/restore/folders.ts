@@ -49,7 +49,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   await requireNoLinks(disk, plan)
   const bytes = await inspectTargets(disk, plan, targets)
   const own = plan.backups.filter(backup => targets.some(({ nodeId }) => nodeId === backup.nodeId))
-  const steps = await nextSteps(disk, plan, terminal.command)
+  const steps = await nextSteps(disk, plan, run)
   const summary = summaryOf(plan, targets)
   if (bytes === undefined) {
     const lines = ['This backup is restored already. Next:', ...steps]
@@ -111,6 +111,11 @@ async function findTargets(
   if (!hasId && backups.length > 1)
     throw new InputError(
       `the backups are of the brokers ${namesText(backups.map(one => one.nodeId))}: say which one this is, with --config FILE or --set node.id=ID. For all brokers on this machine, add --nodes or --workers`,
+    )
+  // Hosts often share one file, and get their ids from a service's environment, which this shell lacks.
+  if (!hasId && primary.hasOthers && options.config.length > 0)
+    throw new InputError(
+      `${options.config.at(-1)} has no node.id, and only broker ${primary.nodeId} may get this backup: say which broker this is, with --set node.id=ID`,
     )
   const nodeId = hasId ? config.nodeId : primary.nodeId
   if (nodeId !== primary.nodeId && !primary.hasOthers)
@@ -249,18 +254,29 @@ function planLines(
   ])
 }
 
-async function nextSteps(disk: Disk, { primary, backups }: RestorePlan, command: string): Promise<string[]> {
+async function nextSteps(
+  disk: Disk,
+  { primary, backups }: RestorePlan,
+  { terminal: { command }, options: { nodes, workers } }: Run,
+): Promise<string[]> {
   const { metadata, hasOthers } = primary
   const restored = backups.map(({ nodeId }) => nodeId)
   const empty = [...metadata.registrations.keys()].filter(id => !restored.includes(id)).sort((a, b) => a - b)
   const brokers = (ids: readonly number[]) => `${ids.length === 1 ? 'broker' : 'brokers'} ${namesText(ids)}`
+  const local = nodes ? `--nodes ${nodes}` : workers && `--workers ${workers}`
+  const start =
+    local && `Start the brokers with the same options as this command: ${command} start ${local} …`
   const steps = hasOthers
     ? [
         `Check that ${brokers(restored)} ${restored.length === 1 ? 'is' : 'are'} restored${empty.length > 0 ? `, and that ${brokers(empty)} will start empty` : ''}. Do not restore any other backup.`,
-        'Start all brokers with the same settings as before, in any order.',
+        start ?? 'Start all brokers with the same settings as before, in any order.',
         `Wait until all replicas are back: ${command} cluster health --exit-when-healthy --timeout 3600`,
       ]
-    : ['Start the broker with the same settings as before.']
+    : [start ?? 'Start the broker with the same settings as before.']
+  if (!hasOthers && Number(nodes) > 1)
+    steps.push(
+      `Copy the topics to the new brokers: ${command} cluster balance --replicas ${Math.min(Number(nodes), 3)}`,
+    )
   const topics = [...metadata.topics]
   if (topics.some(({ name }) => isTiered(metadata.configsOf(ConfigResourceCode.TOPIC, name))))
     steps.push(`If the original is gone for good, take over its tiered storage: ${command} remote adopt`)
