@@ -246,7 +246,7 @@ export class RegistryFollower {
 
   #apply(state: RegistryState, { offset, timestamp, key, value, isLoss }: SharedRecord): void {
     if (isLoss) {
-      const text = `_schemas has lost records below offset ${offset + 1}, so schemas may be missing, and new ones get much higher ids`
+      const text = `_schemas has lost records below offset ${offset + 1}, so schemas may be missing, and new ones get much higher ids. After a restore this is expected, and concerns only schemas that were newer than the backup`
       this.#options.logger.limited('schemas-lost', { event: 'schemas-lost', offset }, text)
     }
     const reason = state.apply({
