@@ -231,7 +231,7 @@ const topicsAndGroups: readonly CliAlias[] = [
     hint: 'leave it out, because all brokers are searched',
   },
   { in: /^topic create$/, typed: ['--replication-factor'], means: '--replicas {}' },
-  { in: /^topic create$/, typed: ['--config'], means: '--topic-config {}' },
+  { in: /^topic create$/, typed: ['--config', '--set'], means: '--topic-config {}' },
 ]
 
 const records: readonly CliAlias[] = [

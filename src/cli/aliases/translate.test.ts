@@ -27,6 +27,7 @@ test.each([
     'topic --create --topic t --replication-factor 3 --config a=1',
     'topic create t --replicas 3 --topic-config a=1',
   ],
+  ['topic create t --set a=1', 'topic create t --topic-config a=1'],
   ['group --bootstrap-server=a:1 --describe --group g', 'group describe g --brokers a:1'],
   ['consume --topic t --from-beginning --max-messages 5', 'consume t --offset start --num 5'],
   [
