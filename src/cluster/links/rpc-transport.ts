@@ -160,7 +160,11 @@ export class RpcTransport {
     const stream = streamOf(FrameKind.REQUEST, request.methodId, request.body)
     const roundTripMs = Math.max(reading?.roundTripMs ?? 0, link?.roundTripMs ?? 0)
     const transitMs = TRANSIT_MS + 2 * roundTripMs + transferMsOf(request, link, stream)
-    pending.expiresAt = Math.min(pending.sentAt + Math.min(transitMs, TRANSIT_MS_MAX), timeoutAt)
+    // Without a reading, the request is refused whenever it arrives. So there is no deadline to wait out.
+    pending.expiresAt = Math.min(
+      pending.sentAt + (reading ? Math.min(transitMs, TRANSIT_MS_MAX) : 0),
+      timeoutAt,
+    )
     const clockId = reading?.clockId ?? UNREAD_CLOCK
     const deadline = reading ? earliestTime(reading, pending.expiresAt) : 0
     const frame = encodeInPool(pool, FrameKind.REQUEST, CallRequest, { ...request, id, clockId, deadline })
