@@ -71,8 +71,8 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'the console is served although it is off',
     file: 'src/server/served-broker.ts',
-    text: "=== 'off'",
-    instead: "=== ''",
+    text: "!start.config.value('loggerhead.console.enable')",
+    instead: 'false',
   },
   { breaks: 'the console can be framed', file: PAGE, text: `  "frame-ancestors 'none'",\n` },
   {
