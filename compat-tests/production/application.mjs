@@ -41,7 +41,9 @@ for (let id = Number(process.argv[2]); isOpen; id++) {
   await sleep(50)
 }
 while (!committed.every(id => billed.has(id))) await sleep(100)
-await Promise.all([consumer.disconnect(), producer?.disconnect()])
+await consumer.disconnect()
+// After a broker has restarted, kafkajs can keep a connection open that `disconnect` does not close.
+process.exit(0)
 
 async function placeOrder(id) {
   const value = JSON.stringify({ id })
