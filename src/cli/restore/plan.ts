@@ -7,7 +7,7 @@
 import { CorruptionError } from '../../base/disk.ts'
 import { isObjectMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import { isTiered, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { isTiered, RESTORE_NEXT_OFFSET, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import {
   listStoredPartitions,
   listStoredTopics,
@@ -318,7 +318,9 @@ async function readTopic(
   if (!newest) return undefined
   const { topic: name, writtenAtMs, partitionCount } = newest
   const own = valuesByName(newest.configs)
-  const isSavedNewer = saved && (savedAtMs > writtenAtMs || RESTORE_SOURCE in saved.configs)
+  // A restore writes manifests too, so their time says nothing about a snapshot that was taken during one.
+  const isSavedNewer =
+    saved && (RESTORE_SOURCE in saved.configs ? !hasJumped(saved, uploaded) : savedAtMs > writtenAtMs)
   const { archive, manifestId } = uploaded[0]!
   return {
     name,
@@ -332,6 +334,11 @@ async function readTopic(
     uploaded: uploaded.sort((a, b) => a.partition - b.partition),
     writtenAtMs,
   }
+}
+
+/** Returns whether a topic's restore has ended since the snapshot. Its last step lets the offsets jump. */
+function hasJumped({ configs }: SavedTopic, uploaded: readonly PlannedPartition[]): boolean {
+  return uploaded.some(({ endOffset }) => endOffset >= Number(configs[RESTORE_NEXT_OFFSET]))
 }
 
 async function newestIntact(
