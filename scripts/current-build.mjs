@@ -56,10 +56,18 @@ function hold(build) {
   const user = join(build, 'users', String(process.pid))
   try {
     fs.writeFileSync(user, '')
-    process.once('exit', () => fs.rmSync(user, { force: true }))
+    process.once('exit', () => release(user))
   } catch (error) {
     // A user who may only read the checkout can still run its build.
     if (error.code === 'ENOENT') throw error
+  }
+}
+
+function release(user) {
+  try {
+    fs.rmSync(user, { force: true })
+  } catch {
+    // The process may have given up root's rights. The file of a process that has ended holds no build.
   }
 }
 

@@ -25,16 +25,11 @@ export async function readBackupStatus(disk: Disk, root: string): Promise<Backup
     .catch(() => ({}))
 }
 
-/** `onCreated` gets the path of the new file before it replaces the old one. */
 export async function updateBackupStatus(
   disk: Disk,
   root: string,
   change: (status: BackupStatus) => BackupStatus,
-  onCreated: (path: string) => Promise<void>,
 ): Promise<void> {
   const body = Buffer.from(JSON.stringify(change(await readBackupStatus(disk, root))))
-  await replaceFile(disk, `${root}/${STATUS_FILE}`, async aside => {
-    await onCreated(aside)
-    return sealFile(MAGIC, VERSION, body)
-  })
+  await replaceFile(disk, `${root}/${STATUS_FILE}`, sealFile(MAGIC, VERSION, body))
 }

@@ -62,8 +62,6 @@ export interface RestoreWork extends CopyWork {
   random: Random
   /** Called when the files of a broker are copied, and before they are read again to prepare them. */
   onCopied?(roots: readonly string[]): void
-  /** Called when a folder has all its files, and before a broker can start on it. */
-  onFilled?(root: string): Promise<void>
 }
 
 /** A folder of a backup, and the data folder that gets its files. */
@@ -122,10 +120,8 @@ export async function restoreFolders(
       const target = targets.find(({ nodeId }) => nodeId === backup.nodeId)
       if (target) await restoreBroker(work, plan, backup, target.roots)
     }
-    for (const root of roots) {
+    for (const root of roots)
       await replaceFile(disk, `${root}/${RESTORING_FILE}`, await receiptOf(disk, root, plan))
-      await work.onFilled?.(root)
-    }
     for (const root of roots) {
       await disk.rename(`${root}/${RESTORING_FILE}`, `${root}/${RESTORED_FILE}`)
       await disk.syncDirectory(root)

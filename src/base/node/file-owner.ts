@@ -1,47 +1,65 @@
-/** Lets a command that runs as root leave its files to the user of a service. */
-import { lchown, lstat, mkdir, readdir, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { isIgnoredFile } from '../disk.ts'
-import { OWNER_ONLY } from './file-calls.ts'
+/**
+ * Keeps root's rights out of the folders of other users. Whoever owns a folder can replace anything below it
+ * with a symbolic link, even after a check. So a command does not check: it gives up the rights.
+ */
+import { lstat, readdir, readlink } from 'node:fs/promises'
+import { userInfo } from 'node:os'
+import { isAbsolute, join } from 'node:path'
+
+/** The limit of Linux for the links in one path. */
+const LINKS_MAX = 40
 
 export interface FileOwner {
+  readonly path: string
   readonly uid: number
   readonly gid: number
 }
 
 /**
- * Returns the owner of the first path that exists and does not belong to root. Returns undefined if there is
- * none, or if this process is not root, because only root can give files away.
+ * Returns the first folder or link on the way to an absolute path that does not belong to root, or undefined
+ * if there is none. It must be the first, because its owner could make the rest lead to any other user.
  */
-export async function findServiceOwner(paths: readonly string[]): Promise<FileOwner | undefined> {
-  if (process.getuid?.() !== 0) return undefined
-  for (const path of paths) {
-    const { uid = 0, gid = 0 } = (await stat(path).catch(() => undefined)) ?? {}
-    if (uid !== 0) return { uid, gid }
+export async function findOwner(path: string): Promise<FileOwner | undefined> {
+  const names = path.split('/')
+  for (let [folder, links] = ['/', 0]; names.length > 0 && links <= LINKS_MAX; ) {
+    const next = join(folder, names.shift()!)
+    const found = await lstat(next).catch(() => undefined)
+    if (!found) break
+    if (found.uid !== 0) return { path: next, uid: found.uid, gid: found.gid }
+    if (found.isSymbolicLink()) {
+      const target = await readlink(next)
+      names.unshift(...target.split('/'))
+      if (isAbsolute(target)) folder = '/'
+      links++
+    } else folder = next
   }
   return undefined
 }
 
-/** Creates a folder and its missing parents for an owner. Those that exist keep theirs. */
-export async function makeOwnedFolder(path: string, owner: FileOwner): Promise<void> {
-  if (await stat(path).catch(() => undefined)) return
-  await makeOwnedFolder(dirname(path), owner)
-  await mkdir(path, { mode: OWNER_ONLY.folder })
-  await giveFile(path, owner)
+/** Makes this process, which must be root's, one of that user and of the user's groups. This is final. */
+export function becomeOwner({ uid, gid }: FileOwner): void {
+  const account = findAccount(uid)
+  // A folder that root has made for a user often still has root's group.
+  const group = account?.gid ?? (gid || uid)
+  if (account) (process as ProcessWithGroups).initgroups(account.username, group)
+  else process.setgroups!([group])
+  process.setgid!(group)
+  process.setuid!(uid)
 }
 
-export function giveFile(path: string, { uid, gid }: FileOwner): Promise<void> {
-  return lchown(path, uid, gid)
-}
+/** Node's types lack this function. */
+type ProcessWithGroups = typeof process & { initgroups(user: string, group: number): void }
 
-/** Gives a folder and its contents to an owner, except `lost+found` and the like. Follows no link in it. */
-export async function giveFolder(path: string, owner: FileOwner): Promise<void> {
-  for (const entry of await readdir(path, { withFileTypes: true })) {
-    if (isIgnoredFile(entry.name)) continue
-    if (entry.isDirectory()) await giveFolder(join(path, entry.name), owner)
-    else await giveFile(join(path, entry.name), owner)
+/** Node can look up only the effective user. */
+function findAccount(uid: number): { username: string; gid: number } | undefined {
+  process.seteuid!(uid)
+  try {
+    return userInfo()
+  } catch {
+    return undefined
+  } finally {
+    process.seteuid!(0)
   }
-  await giveFile(`${path}/.`, owner)
 }
 
 /** Returns a symbolic link at or below a path, or undefined if there is none. */

@@ -3,8 +3,8 @@
  *
  * @module-tag system
  */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { chown, mkdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { mkdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand, runOnTerminal } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -149,17 +149,6 @@ test('the metrics show a schedule that fails, and the last good backup even afte
   await first.broker.close()
   expect(await (await open(folder)).read()).toMatchObject({ scheduled: 1, last_success_timestamp_seconds })
 })
-
-test.runIf(process.getuid?.() === 0)(
-  "root leaves the status of its backup to the broker's user",
-  async () => {
-    const folder = await temporaryFolder()
-    await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
-    await chown(`${folder}/data`, 10_001, 10_001)
-    await scheduled(folder, 1)
-    expect(statSync(`${folder}/data/backup-status`).uid).toBe(10_001)
-  },
-)
 
 test('a backup by hand is no schedule, and the setting makes only the listed brokers expect one', async () => {
   const folder = await temporaryFolder()

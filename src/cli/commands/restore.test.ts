@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { globSync, readFileSync, statSync } from 'node:fs'
-import { chown, cp, mkdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -152,15 +152,6 @@ test('needs none of the secrets and key files that the settings name', async () 
   await writeFile(`${folder}/server.properties`, settings)
   await succeed(`restore ${folder}/monday --config ${folder}/server.properties`)
   expect(await fruitIn(`${folder}/new`)).toEqual(['apples'])
-})
-
-test.runIf(process.getuid?.() === 0)('as root, gives the files to the owner of the folder', async () => {
-  const folder = await backedUp()
-  await mkdir(`${folder}/service`)
-  await chown(`${folder}/service`, 10_001, 10_001)
-  await succeed(`restore ${folder}/monday --data ${folder}/service/data`)
-  const owners = globSync(`${folder}/service/**/{*,.*}`).map(path => statSync(path).uid)
-  expect(new Set(owners)).toEqual(new Set([10_001]))
 })
 
 test('says how the backup of a single broker becomes a cluster with --nodes', async () => {

@@ -15,7 +15,7 @@ type RestoreOptions = FolderRestoreOptions &
   ClusterFlags &
   Omit<TopicRestoreOptions, 'topic'> & { topic?: string }
 
-const COMMON_FLAGS = ['--dry-run', '--partial', '--json']
+const COMMON_FLAGS = ['--dry-run', '--partial', '--as-root', '--json']
 const FOLDER_FLAGS = ['--config', '--set', '--data', '--nodes', '--workers']
 
 const examples = `
@@ -40,6 +40,7 @@ export function register(program: Command, terminal: Terminal): void {
     .argument('<backup...>', 'a backup; one of each broker if no broker has all partitions')
     .option('--dry-run', 'check the backup and show the plan, but change nothing')
     .option('--partial', 'restore what there is, although the backup lacks records or is damaged')
+    .option('--as-root', "keep root's rights in the folders of another user, for a broker that runs as root")
     .addHelpText('after', examples)
   withFolderOptions(command)
     .option('--nodes <count>', 'restore the folders of start --nodes')

@@ -4,7 +4,6 @@ import { BackupSeries } from '../../../backup/backup-series.ts'
 import { type BackupStatus, updateBackupStatus } from '../../../backup/backup-status.ts'
 import { type Clock, interruptiblePause } from '../../../base/clock.ts'
 import { type Disk, parentOf } from '../../../base/disk.ts'
-import { findServiceOwner, giveFile } from '../../../base/node/file-owner.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { parseDuration } from '../../../base/quantities.ts'
@@ -12,6 +11,7 @@ import { describeRanges } from '../../../storage/directory/copied-log.ts'
 import { requireIdentity } from '../../../storage/directory/data-folder.ts'
 import { type ConfigOptions, folderConfigFrom } from '../../config-options.ts'
 import { cliFailureOf, InputError, UsageError } from '../../failure.ts'
+import { leaveRoot, type RootOptions } from '../../leave-root.ts'
 import { parseCount } from '../../numbers.ts'
 import { ReadProgress } from '../../output/read-progress.ts'
 import { printResult } from '../../output/results.ts'
@@ -26,7 +26,7 @@ const RETRY_MS_MAX = 3_600_000
 /** A long wait looks at the wall clock this often, because timers stand still while a machine sleeps. */
 const WAKE_MS = 60_000
 
-export interface BackupCommandOptions extends ConfigOptions {
+export interface BackupCommandOptions extends ConfigOptions, RootOptions {
   keep?: string
   every?: string
   json?: boolean
@@ -55,6 +55,7 @@ export async function runBackup(
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const from = (await folderConfigFrom(options)).logDirs.map(name => disk.absolute(name))
   const run = { terminal, options, disk, clock, from, dir: disk.absolute(dir), keep, isInterrupted: false }
+  await leaveRoot(run, [...from, run.dir])
   const pauses = new Set<() => void>()
   const stopListening = terminal.onInterrupt(() => {
     run.isInterrupted = true
@@ -132,16 +133,9 @@ async function backUpOnce(run: BackupRun): Promise<boolean> {
 
 /** A data folder that cannot be written is no reason to give up a backup. */
 async function tellBroker(run: BackupRun, change: (status: BackupStatus) => BackupStatus): Promise<void> {
-  const root = run.from[0]!
-  // The broker could not read a file of root.
-  const owner = await findServiceOwner([root])
-  await updateBackupStatus(run.disk, root, change, async path => owner && giveFile(path, owner)).catch(
-    error => {
-      run.terminal.note(
-        `the metrics of the broker will not show this backup: ${cliFailureOf(error).lines[0]}`,
-      )
-    },
-  )
+  await updateBackupStatus(run.disk, run.from[0]!, change).catch(error => {
+    run.terminal.note(`the metrics of the broker will not show this backup: ${cliFailureOf(error).lines[0]}`)
+  })
 }
 
 async function report(run: CommandRun, backup: BackupResult, deleted: readonly string[]): Promise<void> {

@@ -7,18 +7,20 @@ import {
   restoreFolders,
 } from '../../../backup/restore/restore-folders.ts'
 import { planRestore, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
-import { openBackups } from '../../../backup/restore/stored-backup.ts'
+import { type BackupPlace, openBackups } from '../../../backup/restore/stored-backup.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { type Disk, parentOf } from '../../../base/disk.ts'
-import { findLink, findServiceOwner, giveFolder, makeOwnedFolder } from '../../../base/node/file-owner.ts'
+import type { Disk } from '../../../base/disk.ts'
+import { findLink } from '../../../base/node/file-owner.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { NodeRandom } from '../../../base/node/node-random.ts'
 import { ConfigResourceCode } from '../../../cluster/metadata/metadata-image.ts'
 import { isTiered } from '../../../cluster/metadata/tier-table.ts'
+import type { Config } from '../../../settings/load.ts'
 import { checkDirectory } from '../../../storage/directory/check.ts'
 import { type ConfigOptions, folderConfigFrom } from '../../config-options.ts'
 import { InputError } from '../../failure.ts'
+import { leaveRoot, type RootOptions } from '../../leave-root.ts'
 import { parseCount } from '../../numbers.ts'
 import { durationText, ProgressLine } from '../../output/progress.ts'
 import { ReadProgress } from '../../output/read-progress.ts'
@@ -26,7 +28,7 @@ import { printResult } from '../../output/results.ts'
 import { bytesText, namesText, pairLines, partitionsText, timeText } from '../../output/table.ts'
 import type { CommandRun, Terminal } from '../../terminal.ts'
 
-export interface FolderRestoreOptions extends ConfigOptions {
+export interface FolderRestoreOptions extends ConfigOptions, RootOptions {
   nodes?: string
   workers?: string
   dryRun?: boolean
@@ -43,9 +45,13 @@ const FINDINGS_SHOWN = 10
 export async function restoreBrokers(run: Run, paths: readonly string[]): Promise<void> {
   const { terminal, options } = run
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
-  const absolute = paths.map(path => disk.absolute(path))
-  const plan = planRestore(await openBackups({ disk, clock }, absolute, terminal.note))
-  const targets = await findTargets(disk, options, plan)
+  const config = await folderConfigFrom(options)
+  const logDirs = config.logDirs.map(name => disk.absolute(name))
+  await leaveRoot(run, logDirs)
+  const plan = await readPlan(run, { disk, clock }, paths)
+  const targets = findTargets(config, logDirs, options, plan)
+  const roots = targets.flatMap(({ roots }) => roots)
+  await leaveRoot(run, roots)
   await requireNoLinks(disk, plan)
   const bytes = await inspectTargets(disk, plan, targets)
   const own = plan.backups.filter(backup => targets.some(({ nodeId }) => nodeId === backup.nodeId))
@@ -55,9 +61,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     const lines = ['This backup is restored already. Next:', ...steps]
     return printResult(run, { ...summary, restored: true, steps }, () => lines)
   }
-  const roots = targets.flatMap(({ roots }) => roots)
-  const owner = await findServiceOwner([...roots, ...roots.map(parentOf), plan.primary.path])
-  const planned = planLines(plan, targets, bytes, owner?.uid)
+  const planned = planLines(plan, targets, bytes)
   if (!options.json) await printResult(run, undefined, () => [...planned, ''])
   const checked = (options.dryRun ? plan.backups : own).flatMap(({ folders }) => folders)
   const gaps = [...gapsOf(plan), ...(await findDamage(disk, clock, terminal, checked))]
@@ -67,7 +71,6 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   const result = { ...summary, bytes, gaps, restored: !options.dryRun, steps }
   if (options.dryRun)
     return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
-  if (owner) for (const root of roots) await makeOwnedFolder(root, owner)
   await withProgress({ terminal, clock, step: 'copying', total: bytes }, onBytes => {
     const reading = new ReadProgress(disk, terminal, clock)
     const work = {
@@ -76,11 +79,10 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
       random: new NodeRandom(),
       onBytes,
       onCopied: (copied: readonly string[]) => void reading.begin('preparing', copied),
-      onFilled: async (root: string) => owner && giveFolder(root, owner),
     }
     return restoreFolders(work, plan, targets).finally(() => reading.end())
   })
-  if (!owner && own.length > 0 && process.getuid?.() === 0)
+  if (own.length > 0 && process.getuid?.() === 0)
     terminal.note(
       `the files belong to root. If the broker runs as another user: chown -R USER: ${roots.join(' ')}`,
     )
@@ -88,14 +90,30 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   await printResult(run, result, () => [`${outcome} Next:`, ...steps])
 }
 
+/** Chooses the backups at some paths, with no more rights than their owner has. */
+export async function readPlan(
+  run: CommandRun<RootOptions>,
+  place: BackupPlace,
+  paths: readonly string[],
+): Promise<RestorePlan> {
+  const absolute = paths.map(path => place.disk.absolute(path))
+  await leaveRoot(run, absolute)
+  const backups = await openBackups(place, absolute, run.terminal.note)
+  // A folder of root may contain the backups of another user.
+  await leaveRoot(
+    run,
+    backups.flatMap(({ folders }) => folders.map(({ root }) => root)),
+  )
+  return planRestore(backups)
+}
+
 /** Returns the brokers that `loggerhead start` would run with the same options. */
-async function findTargets(
-  disk: Disk,
+function findTargets(
+  config: Config,
+  roots: readonly string[],
   options: FolderRestoreOptions,
   { primary, backups }: RestorePlan,
-): Promise<RestoreTarget[]> {
-  const config = await folderConfigFrom(options)
-  const roots = config.logDirs.map(name => disk.absolute(name))
+): RestoreTarget[] {
   const { nodes, workers } = options
   if (nodes !== undefined || workers !== undefined) {
     const length = nodes === undefined ? parseCount(workers!, '--workers') : parseCount(nodes, '--nodes')
@@ -125,7 +143,7 @@ async function findTargets(
   return [{ nodeId, roots }]
 }
 
-/** Through a link, root would copy any file of the machine into the data folder, and give it away. */
+/** A link would bring files into the data folder that are no part of the backup. */
 async function requireNoLinks(disk: Disk, { backups }: RestorePlan): Promise<void> {
   for (const { root } of backups.flatMap(({ folders }) => folders))
     for (const name of await listNeeded(disk, root)) {
@@ -230,12 +248,7 @@ function summaryOf({ primary, backups }: RestorePlan, targets: readonly RestoreT
   }
 }
 
-function planLines(
-  plan: RestorePlan,
-  targets: readonly RestoreTarget[],
-  bytes: number,
-  uid: number | undefined,
-): string[] {
+function planLines(plan: RestorePlan, targets: readonly RestoreTarget[], bytes: number): string[] {
   const { cluster, topics, partitions, backups, brokers } = summaryOf(plan, targets)
   return pairLines([
     ...backups.map(({ path, broker, time }) => ['BACKUP', `${path} (broker ${broker}, ${time})`] as const),
@@ -250,7 +263,7 @@ function planLines(
           `${folders} ${backup ? 'gets its backup' : 'stays empty, and is filled by the cluster'}`,
         ] as const,
     ),
-    ['TO COPY', `${bytesText(bytes)}${uid === undefined || bytes === 0 ? '' : `, for user id ${uid}`}`],
+    ['TO COPY', bytesText(bytes)],
   ])
 }
 

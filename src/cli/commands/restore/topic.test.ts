@@ -200,18 +200,24 @@ test('never writes to a topic that has or had other records, or another number o
   expect(await values('copy')).toEqual(['a', 'b', 'c'])
 })
 
-test('creates nothing from a damaged partition, and says when retention will delete the copy', async () => {
+test('creates nothing from a damaged partition, or if a retention that nobody chose deletes the copy', async () => {
   const { folder, broker, cli, backUp, restore } = await start()
   await broker.produce('orders', [{ value: 'apples', timestamp: 1_000 }])
   await backUp()
   for (const options of ['--as copy --dry-run', '--as copy'])
-    expect((await restore(options)).notes).toEqual([
-      expect.stringContaining('--topic-config retention.ms=-1'),
-    ])
+    expect(await restore(options)).toMatchObject({
+      code: 1,
+      notes: [expect.stringContaining('--topic-config retention.ms=-1')],
+    })
+  expect((await cli('topic list')).lines.join()).not.toContain('copy')
+  expect(await restore('--as brief --topic-config retention.ms=7d')).toMatchObject({
+    code: 0,
+    notes: [expect.stringContaining('soon deletes the records')],
+  })
   expect((await restore('--as kept --topic-config retention.ms=-1')).notes).toEqual([])
   const file = await open(`${folder}/monday/orders-0/00000000000000000000.log`, 'r+')
   await file.write('rot', 66).finally(() => file.close())
-  expect((await restore('--as rotten')).code).toBe(1)
+  expect((await restore('--as rotten --topic-config retention.ms=-1')).code).toBe(1)
   expect((await cli('topic list')).lines.join()).not.toContain('rotten')
 })
 

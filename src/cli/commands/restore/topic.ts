@@ -7,8 +7,7 @@ import {
   type PartitionSurvey,
   surveyPartitions,
 } from '../../../backup/restore/partition-copy.ts'
-import { planRestore, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
-import { openBackups } from '../../../backup/restore/stored-backup.ts'
+import type { RestorePlan } from '../../../backup/restore/restore-plan.ts'
 import { type BackupPartition, readTopic } from '../../../backup/restore/stored-topic.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
@@ -31,12 +30,13 @@ import { isSchemaSetting } from '../../../settings/schema-settings.ts'
 import { topicSettings } from '../../../settings/topic-settings.ts'
 import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
+import type { RootOptions } from '../../leave-root.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionsText, recordsText, timeText } from '../../output/table.ts'
 import { parseSettingPair } from '../../repeated.ts'
-import { requireWhole, withProgress } from './folders.ts'
+import { readPlan, requireWhole, withProgress } from './folders.ts'
 
-export interface TopicRestoreOptions {
+export interface TopicRestoreOptions extends RootOptions {
   topic: string
   as?: string
   topicConfig: string[]
@@ -81,10 +81,9 @@ const PERMISSIVE: readonly {
 ]
 
 export async function restoreTopic(run: Run, paths: readonly string[]): Promise<void> {
-  const { client, terminal, options } = run
+  const { client, options } = run
   const place = { disk: new NodeDisk(), clock: client.clock }
-  const absolute = paths.map(path => place.disk.absolute(path))
-  const plan = planRestore(await openBackups(place, absolute, terminal.note))
+  const plan = await readPlan(run, place, paths)
   const topic = findTopic(plan, options.topic)
   try {
     await readTopic(place, plan, topic, sources => copyTopic(run, plan, topic, sources))
@@ -121,6 +120,7 @@ async function copyTopic(
   const wanted = newTopicOf(run, plan, topic, name, defaults)
   const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
   const survey = await withProgress(progress('checking'), onBytes => surveyPartitions(sources, onBytes))
+  if (!existing) requireRetention(run, wanted, defaults, survey)
   const present = existing?.reduce((sum, { end }) => sum + end, 0) ?? 0
   if (present > survey.records) throw new ForeignRecordsError(`${name} has more records than the backup`)
   const { path, timeMs } = plan.primary
@@ -233,17 +233,42 @@ async function create({ client, terminal, options }: Run, wanted: AdminNewTopic)
   return created!.configs
 }
 
-function warnOfRetention(
-  { client, terminal }: Run,
-  topic: string,
+/** Returns the time from which a topic keeps records, or undefined if it keeps all of these. */
+function findExpiry(
+  { client }: Run,
   settings: CreatedTopic['configs'],
   { oldestTimestamp }: PartitionSurvey,
-): void {
+) {
   const retentionMs = Number(settings.get('retention.ms') ?? -1)
   const keptFromMs = client.clock.wall() - retentionMs
-  if (retentionMs >= 0 && settings.get('cleanup.policy')?.includes('delete') && oldestTimestamp < keptFromMs)
-    terminal.note(
-      `retention.ms of ${topic} soon deletes the records from before ${timeText(keptFromMs)}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
+  const deletes = retentionMs >= 0 && settings.get('cleanup.policy')?.includes('delete')
+  return deletes && oldestTimestamp < keptFromMs ? timeText(keptFromMs) : undefined
+}
+
+/** A backup lacks the file of settings, so the original may have had a longer retention. */
+function requireRetention(
+  run: Run,
+  { name, configs }: AdminNewTopic,
+  defaults: CreatedTopic['configs'],
+  survey: PartitionSurvey,
+): void {
+  const expiry = !configs.has('retention.ms') && findExpiry(run, new Map([...defaults, ...configs]), survey)
+  if (expiry)
+    throw new InputError(
+      `nothing was changed, because the cluster's default retention would delete the records of ${name} from before ${expiry}: add --topic-config retention.ms=-1 to keep them, or --topic-config retention.ms=${defaults.get('retention.ms')} to accept that`,
+    )
+}
+
+function warnOfRetention(
+  run: Run,
+  topic: string,
+  settings: CreatedTopic['configs'],
+  survey: PartitionSurvey,
+): void {
+  const expiry = findExpiry(run, settings, survey)
+  if (expiry)
+    run.terminal.note(
+      `retention.ms of ${topic} soon deletes the records from before ${expiry}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
     )
 }
 

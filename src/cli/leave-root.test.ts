@@ -1,0 +1,69 @@
+/**
+ * Runs `backup` and `restore` as root on the folders of a hostile user. Each needs a process of its own.
+ *
+ * @module-tag system
+ */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, globSync, readdirSync, statSync } from 'node:fs'
+import { chmod, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { describe, expect, test } from 'vitest'
+import { runCommand } from '../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
+import { createBroker } from '../index.ts'
+
+const USER = 10_001
+const PROGRAM = `${import.meta.dirname}/../../bin/loggerhead.js`
+
+const give = (path: string) => execFileSync('chown', ['-hR', `${USER}`, path])
+const ownersIn = (path: string) =>
+  new Set(globSync(`${path}/**/{*,.*}`).map(one => `${statSync(one).uid}:${statSync(one).gid !== 0}`))
+
+/** The user's folder `service` has the data `old` and its backup `monday`. `private` is root's. */
+async function prepare() {
+  const folder = await temporaryFolder()
+  await chmod(folder, 0o755)
+  await mkdir(`${folder}/private`, { mode: 0o700 })
+  {
+    await using broker = await createBroker({ dataDir: `${folder}/service/old`, topics: ['fruit'] })
+    await broker.produce('fruit', [{ value: 'apples' }])
+  }
+  await runCommand(['backup', `${folder}/service/monday`, '-d', `${folder}/service/old`])
+  give(`${folder}/service`)
+  const loggerhead = (line: string) =>
+    spawnSync(process.execPath, [PROGRAM, ...line.split(' ')], { cwd: folder, encoding: 'utf8' })
+  return { folder, loggerhead }
+}
+
+describe.runIf(process.getuid?.() === 0)('a command of root', () => {
+  test("leaves its files to the broker's user, and reads settings that only root may read", async () => {
+    const { folder, loggerhead } = await prepare()
+    await writeFile(`${folder}/private/settings`, `log.dirs=${folder}/service/new/data`)
+    expect(loggerhead('restore service/monday -c private/settings').status).toBe(0)
+    expect(loggerhead('backup service/new/all --keep 1 -c private/settings').status).toBe(0)
+    expect(existsSync(`${folder}/service/new/data/backup-status`)).toBe(true)
+    expect(ownersIn(`${folder}/service/new`)).toEqual(new Set([`${USER}:true`]))
+  })
+
+  test("restores through no link into root's folder", async () => {
+    const { folder, loggerhead } = await prepare()
+    await symlink(`${folder}/private`, `${folder}/service/linked`)
+    await mkdir(`${folder}/service/data`)
+    await symlink(`${folder}/private/nologin`, `${folder}/service/data/.lock`)
+    give(`${folder}/service`)
+    await symlink('service', `${folder}/alias`)
+    for (const target of ['alias/linked', 'service/data']) loggerhead(`restore service/monday -d ${target}`)
+    expect([readdirSync(`${folder}/private`), statSync(`${folder}/private`).uid]).toEqual([[], 0])
+  })
+
+  test("backs up root's files only with --as-root", async () => {
+    const { folder, loggerhead } = await prepare()
+    await rename(`${folder}/service/old`, `${folder}/private/data`)
+    await symlink(`${folder}/private/data`, `${folder}/service/old`)
+    expect(loggerhead('backup service/loot -d service/old')).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/running as user id 10001.*--as-root.*Give that user access/s),
+    })
+    await rm(`${folder}/service/loot`, { recursive: true, force: true })
+    expect(loggerhead('backup service/loot -d service/old --as-root').status).toBe(0)
+  })
+})
