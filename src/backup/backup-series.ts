@@ -36,9 +36,9 @@ export class BackupSeries {
     this.#cluster = formatClusterIdentity(identity)
   }
 
-  /** Returns the time of the newest good backup, or undefined if there is none. */
-  async findNewestMs(): Promise<number | undefined> {
-    return (await this.#list()).own.find(isGood)?.timeMs
+  /** Returns the time of the newest good backup, if any. One from after `nowMs` had a wrong clock. */
+  async findNewestMs(nowMs: number): Promise<number | undefined> {
+    return (await this.#list()).own.find(one => isGood(one) && one.timeMs <= nowMs)?.timeMs
   }
 
   /** Makes a backup, and then deletes all but the newest `keep`. */

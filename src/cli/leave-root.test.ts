@@ -44,6 +44,14 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
     expect(ownersIn(`${folder}/service/new`)).toEqual(new Set([`${USER}:true`]))
   })
 
+  test('says how to create a data folder that the owner of the backup may not create', async () => {
+    const { folder, loggerhead } = await prepare()
+    const remedy = `install -d -o ${USER} -m 700 ${folder}/data`
+    expect(loggerhead('restore service/monday -d data').stderr).toContain(remedy)
+    execFileSync('sh', ['-c', remedy])
+    expect(loggerhead('restore service/monday -d data').status).toBe(0)
+  })
+
   test("restores through no link into root's folder", async () => {
     const { folder, loggerhead } = await prepare()
     await symlink(`${folder}/private`, `${folder}/service/linked`)

@@ -1,4 +1,5 @@
 /** Lets a command that root has started work on the folders of another user with only that user's rights. */
+import { loadLazyLibraries } from '../base/lazy-library.ts'
 import { becomeOwner, findOwner } from '../base/node/file-owner.ts'
 import { processUserId } from '../base/runtime.ts'
 import { InputError } from './failure.ts'
@@ -24,6 +25,8 @@ export async function leaveRoot(
       `user id ${owner.uid}, who owns ${owner.path}`,
       'If the broker itself runs as root, add --as-root',
     ]
+    // The installation may be in root's home folder.
+    loadLazyLibraries()
     try {
       becomeOwner(owner)
     } catch (error) {

@@ -30,6 +30,8 @@ import { type BackupManifest, readManifest } from '../backup-manifest.ts'
 export const PARTIAL_SUFFIX = '.partial'
 /** Deep enough for `DIR/broker-1/TIME/2`, and for one more folder above. */
 const DEPTH_MAX = 4
+/** The clocks of two hosts may differ by this much. */
+const SKEW_MS_MAX = 600_000
 
 export interface BackupPlace {
   disk: Disk
@@ -76,7 +78,7 @@ export async function openBackups(
   onSkipped: (reason: string) => void,
 ): Promise<StoredBackup[]> {
   const chosen: BackupEntry[] = []
-  for (const path of new Set(paths)) chosen.push(...(await chooseIn(place.disk, path, onSkipped)))
+  for (const path of new Set(paths)) chosen.push(...(await chooseIn(place, path, onSkipped)))
   requireOneCluster(chosen)
   for (const [nodeId, [first, second]] of Map.groupBy(chosen, one => one.nodeId))
     if (second)
@@ -88,7 +90,7 @@ export async function openBackups(
   return backups
 }
 
-async function chooseIn(disk: Disk, path: string, onSkipped: (reason: string) => void) {
+async function chooseIn({ disk, clock }: BackupPlace, path: string, onSkipped: (reason: string) => void) {
   if (!(await disk.exists(path))) throw new DataFolderError(`${path} does not exist.`)
   const { entries, unfinished } = await listBackups(disk, path)
   if (entries.length === 0)
@@ -104,6 +106,10 @@ async function chooseIn(disk: Disk, path: string, onSkipped: (reason: string) =>
       0,
       all.findIndex(({ problems }) => problems.length === 0),
     )
+    if (all.length > 1 && all[best]!.timeMs > clock.wall() + SKEW_MS_MAX)
+      throw new DataFolderError(
+        `${all[best]!.path} is dated in the future, so it may not be the newest backup. Check this machine's clock, or name the one to restore.`,
+      )
     for (const { path, problems } of all.slice(0, best)) onSkipped(`${path} is newer, but ${problems[0]}`)
     return all[best]!
   })

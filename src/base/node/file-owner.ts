@@ -2,9 +2,9 @@
  * Keeps root's rights out of the folders of other users. Whoever owns a folder can replace anything below it
  * with a symbolic link, even after a check. So a command does not check: it gives up the rights.
  */
-import { lstat, readdir, readlink } from 'node:fs/promises'
+import { access, constants, lstat, readdir, readlink } from 'node:fs/promises'
 import { userInfo } from 'node:os'
-import { isAbsolute, join } from 'node:path'
+import { dirname, isAbsolute, join } from 'node:path'
 
 /** The limit of Linux for the links in one path. */
 const LINKS_MAX = 40
@@ -60,6 +60,14 @@ function findAccount(uid: number): { username: string; gid: number } | undefined
   } finally {
     process.seteuid!(0)
   }
+}
+
+/** Returns whether this process may write to a folder, or create it if it is missing. */
+export function mayFill(path: string): Promise<boolean> {
+  return access(path, constants.W_OK).then(
+    () => true,
+    ({ code }) => (code === 'ENOENT' ? mayFill(dirname(path)) : code !== 'EACCES'),
+  )
 }
 
 /** Returns a symbolic link at or below a path, or undefined if there is none. */

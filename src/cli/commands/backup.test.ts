@@ -8,8 +8,11 @@ import { mkdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand, runOnTerminal } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { readManifest, writeManifest } from '../../backup/backup-manifest.ts'
+import { BackupSeries } from '../../backup/backup-series.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { createBroker, createCluster } from '../../index.ts'
+import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { run } from '../main.ts'
 
 const loggerhead = (line: string) => runCommand(line.split(' '))
@@ -131,6 +134,20 @@ test('an interruption does not wait for a broker that gives no answer, and leave
   interrupt()
   await expect.poll(isAsking, { timeout: 10_000 }).toBe(false)
   expect([(await ended).notes, namesIn(folder)]).toEqual([['interrupted'], []])
+})
+
+test('a backup from a clock that was ahead neither hurries the schedule nor passes for the newest', async () => {
+  const folder = await temporaryFolder()
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  const [disk, { path }] = [new NodeDisk(), await scheduled(folder, 3)]
+  await writeManifest(disk, path, { timeMs: Date.now() + 86_400_000, isConsistent: true, problems: [] })
+  const newest = (await readManifest(disk, (await scheduled(folder, 3)).path))!
+  const series = new BackupSeries(disk, `${folder}/all`, await requireIdentity(disk, `${folder}/data`))
+  expect(await series.findNewestMs(Date.now())).toBe(newest.timeMs)
+  expect(await loggerhead(`restore ${folder}/all -d ${folder}/new`)).toMatchObject({
+    code: 1,
+    notes: [expect.stringContaining(`${path} is dated in the future`)],
+  })
 })
 
 test('the metrics show a schedule that fails, and the last good backup even after a restart', async () => {

@@ -74,8 +74,9 @@ async function repeat(run: BackupRun, everyMs: number, pauses: Set<() => void>):
   const { terminal, clock } = run
   let retryMs = RETRY_MS
   const attempt = async () => {
-    const ageMs = clock.wall() - ((await (await seriesOf(run)).findNewestMs()) ?? -Infinity)
-    if (ageMs >= 0 && ageMs < everyMs) return Math.min(everyMs - ageMs, WAKE_MS)
+    const nowMs = clock.wall()
+    const ageMs = nowMs - ((await (await seriesOf(run)).findNewestMs(nowMs)) ?? -Infinity)
+    if (ageMs < everyMs) return Math.min(everyMs - ageMs, WAKE_MS)
     return (await backUpOnce(run)) ? 0 : undefined
   }
   while (!run.isInterrupted) {

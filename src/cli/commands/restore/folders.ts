@@ -10,10 +10,11 @@ import { planRestore, type RestorePlan } from '../../../backup/restore/restore-p
 import { type BackupPlace, openBackups } from '../../../backup/restore/stored-backup.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Disk } from '../../../base/disk.ts'
-import { findLink } from '../../../base/node/file-owner.ts'
+import { findLink, mayFill } from '../../../base/node/file-owner.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { NodeRandom } from '../../../base/node/node-random.ts'
+import { processUserId } from '../../../base/runtime.ts'
 import { ConfigResourceCode } from '../../../cluster/metadata/metadata-image.ts'
 import { isTiered } from '../../../cluster/metadata/tier-table.ts'
 import type { Config } from '../../../settings/load.ts'
@@ -61,6 +62,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     const lines = ['This backup is restored already. Next:', ...steps]
     return printResult(run, { ...summary, restored: true, steps }, () => lines)
   }
+  if (!options.dryRun && own.length > 0) await requireAccess(roots)
   const planned = planLines(plan, targets, bytes)
   if (!options.json) await printResult(run, undefined, () => [...planned, ''])
   const checked = (options.dryRun ? plan.backups : own).flatMap(({ folders }) => folders)
@@ -82,7 +84,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     }
     return restoreFolders(work, plan, targets).finally(() => reading.end())
   })
-  if (own.length > 0 && process.getuid?.() === 0)
+  if (own.length > 0 && processUserId() === 0)
     terminal.note(
       `the files belong to root. If the broker runs as another user: chown -R USER: ${roots.join(' ')}`,
     )
@@ -141,6 +143,16 @@ function findTargets(
       `${primary.path} is the backup of broker ${primary.nodeId}, which ran alone, but node.id is ${nodeId}: set node.id=${primary.nodeId}`,
     )
   return [{ nodeId, roots }]
+}
+
+/** Fails before the check of the backup, which may take hours. */
+async function requireAccess(roots: readonly string[]): Promise<void> {
+  const id = processUserId()
+  for (const root of id === undefined ? [] : roots)
+    if (!(await mayFill(root)))
+      throw new InputError(
+        `user id ${id} may not write to ${root}: as root, run install -d -o ${id} -m 700 ${root}`,
+      )
 }
 
 /** A link would bring files into the data folder that are no part of the backup. */

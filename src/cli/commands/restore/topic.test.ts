@@ -242,6 +242,17 @@ test.each([
   expect(await settingsOf('copy')).toEqual(await settingsOf('orders'))
 })
 
+test('suspends no setting of an existing topic that a second run could not bring back', async () => {
+  const { broker, cli, backUp, restore } = await start()
+  await broker.produce('orders', [{ value: 'apples' }])
+  await backUp()
+  const option = '--topic-config message.timestamp.type=LogAppendTime'
+  await cli('topic create copy -c message.timestamp.type=LogAppendTime')
+  expect(await restore()).toMatchObject({ code: 1, notes: [expect.stringContaining(option)] })
+  expect((await restore(`--as copy ${option}`)).code).toBe(0)
+  expect((await cli('config get topic copy')).lines.join()).toContain('LogAppendTime')
+})
+
 test("keeps the retention that a topic had from its cluster's defaults, if the target's differ", async () => {
   const { client, broker, backUp, restore } = await start()
   const setDefault = (value: string | null) =>

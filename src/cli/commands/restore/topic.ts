@@ -294,6 +294,11 @@ async function relaxSettings({ client }: Run, wanted: AdminNewTopic, survey: Par
   for (const { name, value, isNeeded } of PERMISSIVE) {
     const { value: now = null, source } = present.get(name) ?? {}
     if (now !== null && isNeeded(now, survey, nowMs)) {
+      // After an interruption, only the backup and the command line still know the value.
+      if (source === 'topic' && wanted.configs.get(name) !== now)
+        throw new InputError(
+          `${name} of ${wanted.name} must be suspended during the copy: add --topic-config ${name}=${now}, so that it also returns after an interruption`,
+        )
       relaxing.push(changeOf(name, value))
       resetting.push(changeOf(name, source === 'topic' ? now : null))
     } else if (now === value && source === 'topic' && wanted.configs.get(name) !== value)
