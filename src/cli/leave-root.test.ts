@@ -1,5 +1,5 @@
 /**
- * Runs `backup` and `restore` as root on the folders of a hostile user. Each needs a process of its own.
+ * Runs commands as root on the folders of a hostile user. Each needs a process of its own.
  *
  * @module-tag system
  */
@@ -62,6 +62,17 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
     for (const target of ['alias/linked', 'service/data']) loggerhead(`restore service/monday -d ${target}`)
     expect([readdirSync(`${folder}/private`), statSync(`${folder}/private`).uid]).toEqual([[], 0])
   })
+
+  test.each(['repair service/old --copy', 'cluster recover --yes --data service/old'])(
+    "%s creates no file in root's folder",
+    async line => {
+      const { folder, loggerhead } = await prepare()
+      await rm(`${folder}/service/old/.lock`)
+      await symlink(`${folder}/private/nologin`, `${folder}/service/old/.lock`)
+      const { stderr } = loggerhead(line)
+      expect([readdirSync(`${folder}/private`), stderr]).toEqual([[], expect.stringContaining('running as')])
+    },
+  )
 
   test("backs up root's files only with --as-root", async () => {
     const { folder, loggerhead } = await prepare()

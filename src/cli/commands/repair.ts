@@ -10,6 +10,7 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { RepairPoint } from '../../storage/directory/repair.ts'
 import { UsageError } from '../failure.ts'
+import { leaveRoot, type RootOptions } from '../leave-root.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import type { Terminal } from '../terminal.ts'
@@ -36,7 +37,7 @@ Examples:
   loggerhead repair data --topic-partition greetings-0 --cut-at 00000000000000001000.log:0
   loggerhead repair copy-of-data`
 
-interface RepairOptions {
+interface RepairOptions extends RootOptions {
   topicPartition?: string
   cutAt?: string
   copy?: boolean
@@ -51,11 +52,14 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--topic-partition <name>', 'the folder of the partition, such as greetings-0')
     .option('--cut-at <position>', 'the first byte to remove, as POSITION or SEGMENT:POSITION')
     .option('--copy', 'the folder is a copy or a snapshot, and its broker has gone on since')
+    .option('--as-root', "keep root's rights in the folders of another user, for a broker that runs as root")
     .option('--json', 'print JSON')
     .addHelpText('after', examples)
-    .action((dir: string, options: RepairOptions) =>
-      repair(dir, options, new ReadProgress(new NodeDisk(), terminal, new NodeClock())),
-    )
+    .action(async (dir: string, options: RepairOptions) => {
+      const disk = new NodeDisk()
+      await leaveRoot({ terminal, options }, [disk.absolute(dir)])
+      await repair(dir, options, new ReadProgress(disk, terminal, new NodeClock()))
+    })
 }
 
 async function repair(

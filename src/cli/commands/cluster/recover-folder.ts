@@ -19,11 +19,12 @@ import { lockFolders, requireIdentity } from '../../../storage/directory/data-fo
 import type { OfflineDirectory } from '../../../storage/directory/offline-directory.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { InputError } from '../../failure.ts'
+import { leaveRoot, type RootOptions } from '../../leave-root.ts'
 import { printResult } from '../../output/results.ts'
 import { pairLines } from '../../output/table.ts'
 import type { CommandRun } from '../../terminal.ts'
 
-interface FolderOptions {
+interface FolderOptions extends RootOptions {
   follow?: string
   json?: boolean
   dry?: boolean
@@ -32,6 +33,10 @@ interface FolderOptions {
 
 export async function recoverFolder(run: CommandRun<FolderOptions>, data: string): Promise<void> {
   const { disk, clock, random } = nodeWorld()
+  await leaveRoot(
+    run,
+    data.split(',').map(one => disk.absolute(one)),
+  )
   const root = await findMetadataRoot(disk, data)
   const identity = await requireIdentity(disk, root)
   await requireKnownLevel({ disk, clock }, root)
