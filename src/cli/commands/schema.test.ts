@@ -368,9 +368,13 @@ describe('the connection to a registry', { tags: 'system' }, () => {
       'variable Bearer a.b.c',
       `own Basic ${btoa('key:secret')}`,
     ])
-    expect(await cli('schema list', { LOGGERHEAD_BROKERS: 'localhost:1' })).toMatchObject(
-      failure('no broker at localhost:1'),
-    )
+    expect(await cli('schema list', { LOGGERHEAD_BROKERS: 'localhost:1' })).toMatchObject({
+      code: 1,
+      notes: [
+        'LOGGERHEAD_BROKERS takes precedence over the profile p',
+        expect.stringContaining('no broker at localhost:1'),
+      ],
+    })
     expect(await cli(`schema list --schema-registry-url ${dead}`)).toMatchObject(
       failure('(connection refused): set another address'),
     )
