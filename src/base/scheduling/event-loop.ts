@@ -3,6 +3,7 @@
 /** The part of a `Clock` that scheduling is built on. */
 export interface EventLoop {
   mono(): number
+  /** Tasks run in the order of the calls. */
   soon(run: () => void): void
   /** Undefined if the loop does not compete for a core, or cannot sleep briefly enough. */
   readonly core?: SharedCore | undefined

@@ -57,7 +57,15 @@ export class RandomTurns {
  * machine.
  */
 export class TurnClock implements Clock {
-  readonly scheduler: Scheduler = new Scheduler(this)
+  /** Its tasks keep their order, as in an event loop. Only their place among the other work is random. */
+  readonly scheduler: Scheduler = new Scheduler({
+    mono: () => this.#mono,
+    soon: run => {
+      this.#tasks.push(run)
+      this.soon(() => this.#tasks.shift()!())
+    },
+  })
+  readonly #tasks: (() => void)[] = []
   readonly #turns: RandomTurns
   #mono = 0
   #timers: { at: number; run: () => void }[] = []
