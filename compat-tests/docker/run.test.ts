@@ -123,7 +123,8 @@ describeDocker('docker run', () => {
     await container.waitReady()
     const apiVersions = Buffer.from('0000000a00120000000000010000', 'hex')
     const requests = { 9092: apiVersions, 8081: 'GET /subjects HTTP/1.1\r\nhost: localhost\r\n\r\n' }
-    const served = Object.entries(requests).map(async ([inside, request]) => {
+    // All ports share the queue of waiting connections, which may have a tenth of the file descriptors.
+    for (const [inside, request] of Object.entries(requests)) {
       const port = await container.port(Number(inside))
       const answers = Array.from({ length: 1_200 }, () => {
         const socket = connect(port, '127.0.0.1').on('error', () => {})
@@ -133,9 +134,8 @@ describeDocker('docker run', () => {
           socket.on('data', () => resolve(true)).on('close', () => resolve(false)),
         )
       })
-      return (await Promise.all(answers)).filter(Boolean).length
-    })
-    expect(await Promise.all(served)).toEqual([1_200, 1_200])
+      expect((await Promise.all(answers)).filter(Boolean), inside).toHaveLength(1_200)
+    }
   })
 
   test('the demo can be reached from this machine, but not by foreign web pages', async () => {
