@@ -231,8 +231,56 @@ describe('the listener for controllers, beside one that requires a login', () =>
     ['has quotes', { ...bitnami, KAFKA_CFG_CONTROLLER_LISTENER_NAMES: '"CONTROLLER"' }],
     ['is that of no listener', { ...raft, KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLLER' }],
     ['is missing, although it has the port of the voter', raft],
+    [
+      'is misspelt beside a correct one',
+      {
+        ...bitnami,
+        KAFKA_CFG_LISTENERS: `${LISTENERS},RAFT://:9094`,
+        KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLER,RAFT',
+      },
+    ],
+    [
+      'is missing, and the default is another one than that of the voter',
+      { ...raft, KAFKA_CFG_LISTENERS: 'APPS://:9092,RAFT://:9093,CONTROLLER://:9094' },
+    ],
   ])('stops the start if its name %s', (_, env) => {
     expect(() => load(env)).toThrow(/controller\.listener\.names.* so clients could use \w+:\/\/:9093/)
+  })
+
+  const unmarked = { ...protocols, KAFKA_LISTENERS: 'APPS://:9092,RAFT://:9094' }
+  const misspelt = { ...unmarked, KAFKA_CONTROLLER_LISTENER_NAMES: 'RAFTT' }
+  const withoutLogin = { KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: 'APPS:PLAINTEXT,RAFT:PLAINTEXT' }
+
+  test.each([
+    ['the name is misspelt', misspelt],
+    ['a controller has no name for it', { ...unmarked, ...roles }],
+    ['a voter has no name for it, and its port is mapped', { ...unmarked, ...voter }],
+    ['it is advertised', { ...misspelt, KAFKA_ADVERTISED_LISTENERS: 'APPS://h:9092,RAFT://h:9094' }],
+    [
+      'the node joins a cluster',
+      { ...misspelt, ...roles, KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093' },
+    ],
+    [
+      'only one of two names is misspelt',
+      {
+        ...unmarked,
+        KAFKA_LISTENERS: 'APPS://:9092,RAFT://:9094,CONTROLLER://:9093',
+        KAFKA_CONTROLLER_LISTENER_NAMES: 'CONTROLLER,RAFTT',
+      },
+    ],
+    [
+      'clients have no login, but must be on this machine',
+      { ...misspelt, ...withoutLogin, KAFKA_LISTENERS: 'APPS://localhost:9092,RAFT://:9094' },
+    ],
+  ])('stops the start if nothing shows which one it is, and %s', (_, env) => {
+    expect(() => load(env)).toThrow(/controller\.listener\.names.* if it is one of APPS, RAFT, .* add /)
+  })
+
+  test.each([
+    ['knows nothing of controllers', unmarked],
+    ['gives no more rights on one listener than on the other', { ...misspelt, ...withoutLogin }],
+  ])('is not looked for in a file that %s', (_, env) => {
+    expect(Object.keys(placesOf(env))).toEqual(['APPS', 'RAFT'])
   })
 
   test('is not one whose name only ends with CONTROLLER', () => {
@@ -248,7 +296,8 @@ describe('the listener for controllers, beside one that requires a login', () =>
   })
 
   const joining = {
-    ...roles,
+    KAFKA_PROCESS_ROLES: 'broker',
+    KAFKA_NODE_ID: '0',
     KAFKA_LISTENERS: 'APPS://here:9092,RAFT://here:9093',
     KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093',
     LOGGERHEAD_CLUSTER_SECRET: 'turtle',
@@ -256,7 +305,7 @@ describe('the listener for controllers, beside one that requires a login', () =>
 
   test.each([
     ['has one listener', { ...voter, KAFKA_LISTENERS: 'APPS://:9093' }, ['APPS']],
-    ['serves clients on the port that another host has for controllers', joining, ['APPS', 'RAFT']],
+    ['is only a broker, even on the port that another host has for controllers', joining, ['APPS', 'RAFT']],
     [
       'advertises it, but whose listeners --port has replaced',
       { KAFKA_LISTENERS: 'APPS://:9095', KAFKA_ADVERTISED_LISTENERS: 'APPS://here:9095,QUORUM://here:9093' },

@@ -159,30 +159,59 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
 }
 
 /** The values of the settings that show which listener is meant for controllers. */
-export interface ControllerTexts extends Pick<ListenerTexts, 'listeners' | 'controllerNames'> {
+export interface ControllerTexts
+  extends Pick<ListenerTexts, 'listeners' | 'controllerNames' | 'protocolMap'> {
   /** The port under which the list of the cluster's nodes names this one. */
   listedPort: number | undefined
+  /** Whether the roles or the voters say that this node is a controller. Undefined if neither says anything. */
+  isController: boolean | undefined
   /** Whether the settings are made for ZooKeeper, with which no listener is for controllers. */
   isForZooKeeper: boolean
 }
 
 /**
  * Returns the names of the listeners for controllers. Such a listener often has no login, so it must not be
- * mistaken for one that serves clients. Throws `SettingError` if there seems to be one that no name matches.
+ * mistaken for one that serves clients. Throws `SettingError` if there may be one that no name matches.
+ *
+ * Kafka refuses every controller that lacks such a listener. Here it may be missing where a mistake would give
+ * clients no further rights, because `--port` and the variables of Confluent's image leave it out.
  */
 export function controllerNamesOf(texts: ControllerTexts): readonly string[] {
-  const { controllerNames, listedPort } = texts
-  if (findController(texts) || texts.isForZooKeeper) return controllerNames
+  const { controllerNames: given, listedPort, isController } = texts
+  if (texts.isForZooKeeper) return given
   const all = texts.listeners.map(text => parseListener('listeners', text))
-  const usual = all.find(({ name }) => name === 'CONTROLLER')
   // Files for Bitnami's image rely on this default.
-  if (usual && controllerNames.length === 0) return [usual.name]
-  const likely = usual ?? (all.length > 1 && all.find(({ port }) => port === listedPort))
-  if (!likely) return controllerNames
-  const value = controllerNames.length > 0 ? `is ${controllerNames.join(',')}` : 'is not set'
-  throw new SettingError(
-    'controller.listener.names',
-    `${value}, so clients could use ${likely.text}, which seems to be for controllers: set it to ${likely.name}, or give the controllers a listener with a port of its own`,
+  const names = given.length > 0 ? given.map(name => name.toUpperCase()) : ['CONTROLLER']
+  const missing = names.find(name => !all.some(one => one.name === name))
+  if (given.length > 0 && missing === undefined) return given
+  const served = all.filter(({ name }) => !names.includes(name))
+  const refusal = (problem: string) => {
+    const value = given.length > 0 ? `is ${given.join(',')}` : 'is not set'
+    return new SettingError('controller.listener.names', `${value}, so clients could use ${problem}`)
+  }
+  const likely =
+    served.find(({ name }) => name === 'CONTROLLER') ??
+    (served.length > 1 && served.find(({ port }) => port === listedPort))
+  if (likely)
+    throw refusal(
+      `${likely.text}, which seems to be for controllers: set it to ${likely.name}, or give the controllers a listener with a port of its own`,
+    )
+  if (missing === undefined) return names
+  if ((isController ?? given.length > 0) && mayDifferInAccess(served, parseProtocolMap(texts.protocolMap)))
+    throw refusal(
+      `the listener for controllers: if it is one of ${served.map(({ name }) => name).join(', ')}, set that name, or else add ${missing}://:PORT to listeners`,
+    )
+  return given
+}
+
+/** Returns whether one of the listeners may admit a client that another one keeps out. */
+function mayDifferInAccess(
+  endpoints: readonly Endpoint[],
+  protocols: ReadonlyMap<string, SecurityProtocol>,
+): boolean {
+  return (
+    endpoints.length > 1 &&
+    endpoints.some(({ name, host }) => protocols.get(name) !== 'PLAINTEXT' || host !== endpoints[0]!.host)
   )
 }
 

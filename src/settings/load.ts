@@ -273,7 +273,11 @@ export class Config implements StartupSettings {
       const hasId = this.isGiven('node.id') || this.isGiven('broker.id')
       const secret = this.value('loggerhead.cluster.secret') || null
       const roles = this.value('process.roles')
-      const own = { listeners: this.value('listeners'), advertised: this.value('advertised.listeners') }
+      const own = {
+        listeners: this.value('listeners'),
+        advertised: this.value('advertised.listeners'),
+        protocolMap: this.value('listener.security.protocol.map'),
+      }
       const nodes = {
         voters: this.value('controller.quorum.voters'),
         bootstrapServers: this.value('controller.quorum.bootstrap.servers'),
@@ -284,10 +288,13 @@ export class Config implements StartupSettings {
         ],
       }
       const isKraft = this.isGiven('process.roles') || nodes.voters.length + nodes.bootstrapServers.length > 0
+      const listedPort = listedPortOf(nodes)
+      const isVoter = nodes.voters.length > 0 && listedPort !== undefined
       const controllerNames = controllerNamesOf({
-        listeners: own.listeners,
+        ...own,
         controllerNames: this.value('controller.listener.names') ?? [],
-        listedPort: listedPortOf(nodes),
+        listedPort,
+        isController: isVoter || (this.isGiven('process.roles') ? roles.includes('controller') : undefined),
         isForZooKeeper: !isKraft && Boolean(this.text('zookeeper.connect')?.trim()),
       })
       const named = { ...own, controllerNames, interBrokerName: this.value('inter.broker.listener.name') }
@@ -300,7 +307,6 @@ export class Config implements StartupSettings {
       const { listeners, controller, notices } = parseListeners({
         ...named,
         advertisedHost: this.#advertisedHost(cluster?.servers ?? []),
-        protocolMap: this.value('listener.security.protocol.map'),
         needsCertificate: name => this.valueFor(name, 'ssl.client.auth') === 'required',
         encryptsLinks: name => {
           const source = this.valueFor(name, 'loggerhead.certificates.source')
