@@ -200,6 +200,8 @@ test.skipIf(prometheusMissing)(
       story(group('5x40', '1x40')), // only the marker of a transaction is left
       story({ ...group('5x40', '1x19 6x20'), loggerhead_partition_aborted_tail_offsets: '_x20 5x20' }),
       story({ ...group('5x40', '8x40'), loggerhead_partition_aborted_tail_offsets: '5x40' }, 'GroupStuck'),
+      // The partition gets another leader.
+      story({ ...group('5x40', '6x40'), loggerhead_partition_aborted_tail_offsets: '5x19 stale 5x19' }),
       story(group('_x19 5 9+4x19', '_x19 7x20')), // a new group works off a backlog
       story({ 'up{job="loggerhead"}': '0x40' }, 'BrokerDown', 'NoController'),
       // The broker that takes over finds the loss before its first scrape.

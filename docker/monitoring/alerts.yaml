@@ -139,6 +139,7 @@ groups:
       # The offsets have not moved, although records were waiting two minutes ago. A lag of 1 does not count:
       # it is the commit marker after the last record of a transaction. A group that began at the end has a
       # lag where it has never committed. That counts only if it grows. Aborted records do not count either.
+      # Their metric has a gap between the last scrape of a partition's leader and the first one of the next.
       - alert: GroupStuck
         expr: >-
           max by (job, consumergroup, topic) (kafka_consumergroup_current_offset_sum)
@@ -152,7 +153,7 @@ groups:
           unless on (job, consumergroup) loggerhead_share_group_oldest_unfinished_seconds
           unless max by (job, consumergroup, topic) (
           kafka_consumergroup_lag - on (job, topic, partition) group_left ()
-          max by (job, topic, partition) (loggerhead_partition_aborted_tail_offsets)
+          max by (job, topic, partition) (last_over_time(loggerhead_partition_aborted_tail_offsets[2m]))
           or kafka_consumergroup_lag
           ) <= 1
         for: 5m
