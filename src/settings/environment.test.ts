@@ -190,7 +190,8 @@ test.each([
 describe('the listener for controllers, beside one that requires a login', () => {
   const LISTENERS = 'APPS://:9092,CONTROLLER://:9093'
   const protocols = {
-    KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: 'APPS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT,RAFT:PLAINTEXT',
+    KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP:
+      'APPS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT,RAFT:PLAINTEXT,QUORUM:SSL',
   }
   const bitnami = { ...protocols, KAFKA_CFG_LISTENERS: LISTENERS }
   const roles = { KAFKA_CFG_PROCESS_ROLES: 'broker,controller', KAFKA_CFG_NODE_ID: '0' }
@@ -230,6 +231,18 @@ describe('the listener for controllers, beside one that requires a login', () =>
     ],
     ['has quotes', { ...bitnami, KAFKA_CFG_CONTROLLER_LISTENER_NAMES: '"CONTROLLER"' }],
     ['is that of no listener', { ...raft, KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLLER' }],
+    [
+      'is that of another listener',
+      {
+        ...bitnami,
+        KAFKA_CFG_LISTENERS: `${LISTENERS},RAFT://:9094`,
+        KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'RAFT',
+      },
+    ],
+    [
+      'is misspelt in a file that still names ZooKeeper',
+      { ...bitnami, ...zookeeper, KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLER' },
+    ],
     ['is missing, although it has the port of the voter', raft],
     [
       'is misspelt beside a correct one',
@@ -258,8 +271,9 @@ describe('the listener for controllers, beside one that requires a login', () =>
     ['it is advertised', { ...misspelt, KAFKA_ADVERTISED_LISTENERS: 'APPS://h:9092,RAFT://h:9094' }],
     [
       'the node joins a cluster',
-      { ...misspelt, ...roles, KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093' },
+      { ...unmarked, KAFKA_NODE_ID: '4', KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093' },
     ],
+    ['a broker has a name without a protocol', { ...misspelt, KAFKA_PROCESS_ROLES: 'broker' }],
     [
       'only one of two names is misspelt',
       {
@@ -278,9 +292,22 @@ describe('the listener for controllers, beside one that requires a login', () =>
 
   test.each([
     ['knows nothing of controllers', unmarked],
-    ['gives no more rights on one listener than on the other', { ...misspelt, ...withoutLogin }],
+    ['requires a login on no listener', { ...misspelt, ...withoutLogin }],
+    [
+      'requires a login on all listeners',
+      { ...misspelt, KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: 'APPS:SASL_PLAINTEXT,RAFT:SASL_PLAINTEXT' },
+    ],
   ])('is not looked for in a file that %s', (_, env) => {
     expect(Object.keys(placesOf(env))).toEqual(['APPS', 'RAFT'])
+  })
+
+  test.each([
+    ['CONTROLER,RAFT', 'replace CONTROLER with CONTROLLER'],
+    ['CONTROLLER,RAFTT', 'replace RAFTT with its name'],
+    ['RAFT', 'add CONTROLLER to this setting'],
+  ])('has a remedy that keeps the correct names of %s', (names, remedy) => {
+    const env = { KAFKA_LISTENERS: `${LISTENERS},RAFT://:9094`, KAFKA_CONTROLLER_LISTENER_NAMES: names }
+    expect(() => load({ ...protocols, ...env })).toThrow(remedy)
   })
 
   test('is not one whose name only ends with CONTROLLER', () => {

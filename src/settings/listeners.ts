@@ -163,55 +163,63 @@ export interface ControllerTexts
   extends Pick<ListenerTexts, 'listeners' | 'controllerNames' | 'protocolMap'> {
   /** The port under which the list of the cluster's nodes names this one. */
   listedPort: number | undefined
-  /** Whether the roles or the voters say that this node is a controller. Undefined if neither says anything. */
-  isController: boolean | undefined
-  /** Whether the settings are made for ZooKeeper, with which no listener is for controllers. */
-  isForZooKeeper: boolean
+  /** The node's roles, if the settings are made for KRaft. */
+  kraftRoles: readonly string[] | undefined
+  /** Whether `zookeeper.connect` is set. Without KRaft, no listener is then for controllers. */
+  namesZooKeeper: boolean
 }
 
 /**
  * Returns the names of the listeners for controllers. Such a listener often has no login, so it must not be
  * mistaken for one that serves clients. Throws `SettingError` if there may be one that no name matches.
  *
- * Kafka refuses every controller that lacks such a listener. Here it may be missing where a mistake would give
- * clients no further rights, because `--port` and the variables of Confluent's image leave it out.
+ * Kafka refuses every controller that lacks such a listener. Here it may be missing where a mistake would
+ * give clients no further rights, because `--port` and the variables of Confluent's image leave it out.
  */
 export function controllerNamesOf(texts: ControllerTexts): readonly string[] {
-  const { controllerNames: given, listedPort, isController } = texts
-  if (texts.isForZooKeeper) return given
+  const { controllerNames: given, listedPort, kraftRoles } = texts
+  if (texts.namesZooKeeper && !kraftRoles) return []
   const all = texts.listeners.map(text => parseListener('listeners', text))
+  const protocols = parseProtocolMap(texts.protocolMap)
   // Files for Bitnami's image rely on this default.
   const names = given.length > 0 ? given.map(name => name.toUpperCase()) : ['CONTROLLER']
   const missing = names.find(name => !all.some(one => one.name === name))
-  if (given.length > 0 && missing === undefined) return given
   const served = all.filter(({ name }) => !names.includes(name))
-  const refusal = (problem: string) => {
-    const value = given.length > 0 ? `is ${given.join(',')}` : 'is not set'
-    return new SettingError('controller.listener.names', `${value}, so clients could use ${problem}`)
-  }
+  const isUneven = mayDifferInAccess(served, protocols)
+  const refusal = (listener: string, remedy: string) =>
+    new SettingError(
+      'controller.listener.names',
+      `${given.length > 0 ? `is ${given.join(',')}` : 'is not set'}, so clients could use ${listener}: ${remedy}`,
+    )
+  // The other names must stay, or their listeners would serve clients.
+  const putIn = (name: string) =>
+    given.length > 0 && missing ? `replace ${missing} with ${name}` : `add ${name} to this setting`
   const likely =
     served.find(({ name }) => name === 'CONTROLLER') ??
     (served.length > 1 && served.find(({ port }) => port === listedPort))
-  if (likely)
+  if (likely && (missing || isUneven))
     throw refusal(
-      `${likely.text}, which seems to be for controllers: set it to ${likely.name}, or give the controllers a listener with a port of its own`,
+      `${likely.text}, which seems to be for controllers`,
+      `${putIn(likely.name)}, or give the controllers a name and a port that no listener for clients has`,
     )
-  if (missing === undefined) return names
-  if ((isController ?? given.length > 0) && mayDifferInAccess(served, parseProtocolMap(texts.protocolMap)))
+  // As in Kafka, a node that is only a broker shows by the map of protocols that the name is intended.
+  if (missing && isUneven && kraftRoles && (kraftRoles.includes('controller') || !protocols.has(missing)))
     throw refusal(
-      `the listener for controllers: if it is one of ${served.map(({ name }) => name).join(', ')}, set that name, or else add ${missing}://:PORT to listeners`,
+      'the listener for controllers',
+      `if it is one of ${served.map(({ name }) => name).join(', ')}, ${putIn('its name')}; or else add a listener named ${missing} to listeners`,
     )
-  return given
+  return missing ? given : names
 }
 
 /** Returns whether one of the listeners may admit a client that another one keeps out. */
 function mayDifferInAccess(
-  endpoints: readonly Endpoint[],
+  [first, ...others]: readonly Endpoint[],
   protocols: ReadonlyMap<string, SecurityProtocol>,
 ): boolean {
-  return (
-    endpoints.length > 1 &&
-    endpoints.some(({ name, host }) => protocols.get(name) !== 'PLAINTEXT' || host !== endpoints[0]!.host)
+  const protocol = first && protocols.get(first.name)
+  // With SSL, each listener decides by itself whether clients need a certificate.
+  return others.some(
+    ({ name, host }) => protocol === 'SSL' || protocols.get(name) !== protocol || host !== first!.host,
   )
 }
 

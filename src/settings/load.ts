@@ -287,15 +287,16 @@ export class Config implements StartupSettings {
           ...hostsIn('advertised.listeners', own.advertised),
         ],
       }
-      const isKraft = this.isGiven('process.roles') || nodes.voters.length + nodes.bootstrapServers.length > 0
-      const listedPort = listedPortOf(nodes)
-      const isVoter = nodes.voters.length > 0 && listedPort !== undefined
+      const names = this.value('controller.listener.names') ?? []
+      const isKraft =
+        this.isGiven('process.roles') ||
+        names.length + nodes.voters.length + nodes.bootstrapServers.length > 0
       const controllerNames = controllerNamesOf({
         ...own,
-        controllerNames: this.value('controller.listener.names') ?? [],
-        listedPort,
-        isController: isVoter || (this.isGiven('process.roles') ? roles.includes('controller') : undefined),
-        isForZooKeeper: !isKraft && Boolean(this.text('zookeeper.connect')?.trim()),
+        controllerNames: names,
+        listedPort: listedPortOf(nodes),
+        kraftRoles: isKraft ? roles : undefined,
+        namesZooKeeper: Boolean(this.text('zookeeper.connect')?.trim()),
       })
       const named = { ...own, controllerNames, interBrokerName: this.value('inter.broker.listener.name') }
       const cluster = parseQuorumServers({
