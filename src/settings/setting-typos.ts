@@ -19,12 +19,15 @@ import type { StartupSettings } from './startup-settings.ts'
 
 const OWN = 'loggerhead'
 const KAFKA_SECURITY =
-  /^(?:ssl|sasl|authorizer|super|allow|listener)\.|^(?:listeners|connections\.max\.reauth\.ms|delegation\.token\.secret\.key)$/
+  /^(?:ssl|sasl|authorizer|super|allow|listener)\.|^(?:listeners|controller\.listener\.names|connections\.max\.reauth\.ms|delegation\.token\.secret\.key)$/
 /** Our settings that protect a port. They are also recognized without their prefix. */
 const OWN_SECURITY =
   /^loggerhead\.(?:(?:s3|console|certificates)\.|(?:cluster\.secret|users)$|http\.tls\.|\w+\.enable$)/
 /** Close to `sasl.enabled.mechanisms`, and copied into many compose files, where Kafka ignores it too. */
 const TOLERATED = 'ssl.enabled.mechanisms'
+/** A setting that restricts one listener, whose name has been split into several words. */
+const SPLIT_LISTENER =
+  /^listener\.name\.(\w+\.[\w.]+)\.(ssl\.(?:client\.auth|enabled\.protocols|cipher\.suites|truststore\.(?:location|certificates))|sasl\.enabled\.mechanisms|connections\.max\.reauth\.ms)$/
 /** The variables with which MinIO also takes its key. */
 const MINIO_KEY = /^MINIO_(?:ROOT_(?!USER$|PASSWORD$)(?:US|PA)|(?:ACCESS|SECRET)_KEY(?:_FILE)?$)/
 
@@ -74,9 +77,11 @@ export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessE
   const listeners = settings.value('listeners').map(text => text.split(':')[0]!.toLowerCase())
   const ofListeners = [...settings.given.values()].flatMap(({ name, text, origin }) => {
     // In a variable, the underscore of a name such as SASL_SSL must be doubled.
-    const joined = /^listener\.name\.(\w+\.[\w.]+)\.ssl\.client\.auth$/.exec(name)?.[1]?.replaceAll('.', '_')
-    if (text === 'required' && joined && listeners.includes(joined))
-      return `${name} (${origin}) names no listener${suggestionOf(name, [`listener.name.${joined}.ssl.client.auth`], origin)}`
+    const [, words = '', own = ''] = SPLIT_LISTENER.exec(name) ?? []
+    const joined = words.replaceAll('.', '_')
+    const intended = `listener.name.${joined}.${own}`
+    if (listeners.includes(joined) && text !== (settings.text(intended) ?? settings.text(own)))
+      return `${name} (${origin}) names no listener${suggestionOf(name, [intended], origin)}`
     const [, typed = '', rest = ''] = /^listener\.name\.([^.]+)\.(.+)$/.exec(name) ?? []
     if (!KAFKA_SECURITY.test(findMeantSetting(name)?.name ?? '') || listeners.includes(typed)) return []
     if (settings.table.has(`${OWN}.${typed}.enable`)) return []

@@ -32,6 +32,26 @@ test('a misspelled key of S3 stops the start', () => {
 })
 
 test.each([
+  ['SSL_CLIENT_AUTH', 'required', 'none'],
+  ['SASL_ENABLED_MECHANISMS', 'SCRAM-SHA-512', 'SCRAM-SHA-256'],
+  ['SSL_ENABLED_PROTOCOLS', 'TLSv1.3', 'TLSv1.2'],
+  ['CONNECTIONS_MAX_REAUTH_MS', '60000', '0'],
+])(
+  '%s for a listener whose underscore is not doubled stops the start, if it differs',
+  (name, own, general) => {
+    const envWith = (text: string) => ({
+      KAFKA_LISTENERS: 'MY_APPS://:9092',
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'MY_APPS:SASL_PLAINTEXT',
+      [`KAFKA_${name}`]: general,
+      [`KAFKA_LISTENER_NAME_MY_APPS_${name}`]: text,
+    })
+    expect(problemsOf({ env: envWith(own) })).toContain(`did you mean KAFKA_LISTENER_NAME_MY__APPS_${name}?`)
+    expect(problemsOf({ env: envWith(general) })).toBe('')
+  },
+)
+
+test.each([
+  ['KAFKA_CONTROLLER_LISTENER_NAME', 'mean KAFKA_CONTROLLER_LISTENER_NAMES'],
   ['LOGGERHEAD_S3_ACCESS_KEY', 'mean LOGGERHEAD_S3_ACCESS_KEY_ID'],
   ['LOGGERHEAD_CLUSTER_SECRETS', 'mean LOGGERHEAD_CLUSTER_SECRET'],
   ['LOGGERHEAD_CLUSTER_SECRET_FIEL', 'is not a setting'],
