@@ -151,6 +151,8 @@ take precedence:
 4. options: \`--set name=value\`, and \`--port\`, \`--host\`, \`--http-port\`, \`--data\`, \`--dev\`, \`--log-level\`, \`--enable\`, \`--disable\`;
 5. the options of \`createBroker\`, for an embedded broker.
 
+\`--port\` and \`--host\` replace \`listeners\` by one plaintext listener. If that setting asks for TLS or a login, they are refused.
+
 \`loggerhead config\` prints the settings that differ from the defaults and where each was set, and with \`--all\` every setting. An invalid value
 prevents the start, and the error names the setting, its value, where it was set, and the allowed values.
 

@@ -11,6 +11,7 @@ import {
   type ConfigFile,
   type ConfigSources,
   loadConfig,
+  rawSettings,
   type SettingFlag,
 } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
@@ -86,7 +87,33 @@ export async function folderConfigFrom(options: ConfigOptions): Promise<Config> 
 
 export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> {
   const files = await Promise.all(options.config.map(readConfigFile))
-  return { files, env: process.env, flags: flagsOf(options), table: allSettings() }
+  const sources = { files, env: process.env, flags: flagsOf(options), table: allSettings() }
+  const { flag } = sources.flags.findLast(({ name }) => name === 'listeners') ?? {}
+  if (flag === '--port' || flag === '--host')
+    requirePlainListeners(
+      { ...sources, flags: options.set },
+      flag,
+      'change the address in that setting instead',
+    )
+  return sources
+}
+
+/**
+ * Throws if the user's listeners ask for a login or for TLS, because `flag` would replace them by ones that
+ * serve everybody. The settings need not be valid without that option.
+ */
+export function requirePlainListeners(sources: ConfigSources, flag: string, remedy: string): void {
+  const given = new Map(rawSettings(sources).map(setting => [setting.name, setting]))
+  const entriesOf = (name: string) =>
+    (given.get(name)?.raw.toUpperCase().split(',') ?? []).map(one => one.split(':').map(part => part.trim()))
+  const protocols = new Map(entriesOf('listener.security.protocol.map').map(([name, to]) => [name, to]))
+  const secured = entriesOf('listeners')
+    .map(([name = '']) => protocols.get(name) ?? name)
+    .find(protocol => /^(?:SASL_|SSL$)/.test(protocol))
+  if (secured === undefined) return
+  throw new UsageError(
+    `listeners (${given.get('listeners')!.origin}) asks for ${secured}, but ${flag} replaces the listeners by ones without a login: ${remedy}`,
+  )
 }
 
 async function readConfigFile(path: string): Promise<ConfigFile> {

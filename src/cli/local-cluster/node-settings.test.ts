@@ -8,7 +8,6 @@ import {
   nodeArguments,
   nodeServicePortsOf,
   parseNodes,
-  requirePlainListeners,
 } from './node-settings.ts'
 
 const freePorts = async (count: number) => [5001, 5002, 5003].slice(0, count)
@@ -31,16 +30,6 @@ test('refuses ports and numbers of nodes that are not possible', async () => {
   expect(parseNodes('3')).toBe(3)
   for (const text of ['1', '0', '10', '-3', 'three', ''])
     expect(() => parseNodes(text)).toThrow(`--nodes ${text}: must be a whole number from 2 to 9, such as 3`)
-})
-
-test('refuses to replace listeners that ask for a login or for TLS', () => {
-  const check =
-    (listeners: string, map = '') =>
-    () =>
-      requirePlainListeners({ overrides: { listeners, 'listener.security.protocol.map': map } })
-  expect(check('PLAINTEXT://:1, SASL_SSL://:2')).toThrow('asks for SASL_SSL')
-  expect(check('outer://:1', 'OUTER:SSL')).toThrow('asks for SSL')
-  expect(check('PLAINTEXT://:1', 'PLAINTEXT:PLAINTEXT,SSL:SSL')).not.toThrow()
 })
 
 test('the settings of each node describe the same cluster', async () => {

@@ -6,7 +6,7 @@ import { formatAddress } from '../../base/network.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { formatEndpoint, parseEndpoint } from '../../services/endpoints.ts'
 import { localPortOf } from '../../services/port.ts'
-import { type Config, type ConfigSources, rawSettings } from '../../settings/load.ts'
+import type { Config } from '../../settings/load.ts'
 import { type ConfigOptions, switchesOf } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { LocalClusterIdentity } from './cluster-folder.ts'
@@ -53,24 +53,6 @@ export async function choosePorts(
     clients: indexes.map(index => first + index),
     controllers: indexes.map(index => first + index + offset),
   }
-}
-
-/**
- * Throws if the user's listeners ask for a login or for TLS. `clusterSettings` replaces them, so the nodes
- * would serve everybody. The settings need not be valid without those of the cluster.
- */
-export function requirePlainListeners(sources: ConfigSources): void {
-  const given = new Map(rawSettings(sources).map(setting => [setting.name, setting]))
-  const entriesOf = (name: string) =>
-    (given.get(name)?.raw.toUpperCase().split(',') ?? []).map(one => one.split(':').map(part => part.trim()))
-  const protocols = new Map(entriesOf('listener.security.protocol.map').map(([name, to]) => [name, to]))
-  const secured = entriesOf('listeners')
-    .map(([name = '']) => protocols.get(name) ?? name)
-    .find(protocol => /^(?:SASL_|SSL$)/.test(protocol))
-  if (secured === undefined) return
-  throw new UsageError(
-    `listeners (${given.get('listeners')!.origin}) asks for ${secured}, but --nodes replaces the listeners by ones without a login: use --workers, which keeps them, or leave the setting out`,
-  )
 }
 
 /** Returns the settings that make a node part of the cluster. They override those of the user. */

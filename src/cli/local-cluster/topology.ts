@@ -6,16 +6,10 @@
  */
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../settings/load.ts'
-import { type ConfigOptions, configFrom, sourcesOf } from '../config-options.ts'
+import { type ConfigOptions, configFrom, requirePlainListeners, sourcesOf } from '../config-options.ts'
 import type { ClusterShape, LocalClusterIdentity } from './cluster-folder.ts'
 import { freePorts, requireFree } from './free-ports.ts'
-import {
-  choosePorts,
-  clusterSettings,
-  dependentSettings,
-  type NodeSettings,
-  requirePlainListeners,
-} from './node-settings.ts'
+import { choosePorts, clusterSettings, dependentSettings, type NodeSettings } from './node-settings.ts'
 import { dependentWorkerSettings, portsOf, requireRoomForPorts, workerSettings } from './worker-settings.ts'
 
 export interface ClusterTopology extends ClusterShape {
@@ -35,7 +29,11 @@ export async function nodesTopology(
   { network }: World,
 ): Promise<ClusterTopology> {
   const { host: _host, port: _port, ...others } = options
-  requirePlainListeners(await sourcesOf(others))
+  requirePlainListeners(
+    await sourcesOf(others),
+    '--nodes',
+    'use --workers, which keeps them, or leave the setting out',
+  )
   const ports = await choosePorts(count, options.port, wanted => freePorts(network, wanted))
   return {
     kind: 'nodes',
