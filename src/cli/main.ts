@@ -100,7 +100,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   let words = args
   // If only timers that do not keep a process alive are left, Node ends it as if the command had succeeded.
   const endEarly = () => {
-    shown.note('loggerhead: the command has ended before it was done. This is a defect; please report it')
+    shown.note('the command has ended before it was done. This is a defect; please report it')
     shown.exit(1)
   }
   if (!terminal) process.once('beforeExit', endEarly)

@@ -92,7 +92,14 @@ export function processTerminal(): Terminal {
     write(result) {
       if (stdout.isTTY) wipe()
       if (stdout.write(result)) return undefined
-      return new Promise(resolve => stdout.once('drain', resolve))
+      // A closed pipe never drains. `onBrokenPipe` decides whether the command goes on.
+      return new Promise(resolve => {
+        const done = () => {
+          stdout.off('drain', done).off('error', done)
+          resolve()
+        }
+        stdout.on('drain', done).on('error', done)
+      })
     },
     note(line) {
       wipe()

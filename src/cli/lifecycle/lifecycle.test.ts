@@ -67,6 +67,15 @@ test('a detached broker serves clients at once, and stops gracefully', async () 
   expect(await stop(data)).toMatchObject({ code: 0, lines: [`no broker runs on ${data}`] })
 })
 
+test('a detached start succeeds although nobody reads its output', async () => {
+  const data = await temporaryFolder()
+  const line = [bin, 'start', '--detach', '--port', '0', '--data', data]
+  const child = spawn(process.execPath, line, { env, stdio: ['ignore', 'pipe', 'ignore'] })
+  child.stdout.destroy()
+  expect(await once(child, 'exit')).toEqual([0, null])
+  expect(await stop(data)).toMatchObject({ lines: [`stopped the broker of ${data}`] })
+})
+
 test('a detached start that is refused prints the reason, and leaves the folder as it was', async () => {
   const data = await temporaryFolder()
   mkdirSync(join(data, 'orders-0'))
