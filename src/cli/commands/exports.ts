@@ -163,9 +163,12 @@ async function allow({ options, change }: ExportCommandRun): Promise<void> {
 /** Returns all exports of a kind, and the size of the broker's disks if the user may know it. */
 export async function listExports(api: ApiClient, service: ExportCommandKind['service']) {
   for (const rows: ExportRow[] = []; ; ) {
-    const page = await api.read(ExportPage, 'GET', `/${service}?after=${rows.at(-1)?.name ?? ''}`)
-    rows.push(...page.rows)
-    if (!page.isTruncated || page.rows.length === 0) return { rows, diskBytes: page.diskBytes }
+    const after = rows.at(-1)?.name ?? ''
+    const page = await api.read(ExportPage, 'GET', `/${service}?after=${after}`)
+    // A server that repeats a page would keep the list going forever.
+    const later = page.rows.filter(({ name }) => name > after)
+    rows.push(...later)
+    if (!page.isTruncated || later.length === 0) return { rows, diskBytes: page.diskBytes }
   }
 }
 

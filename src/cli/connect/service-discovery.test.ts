@@ -348,6 +348,13 @@ test('a list ends with an empty page, even if that promises more', async () => {
   expect(await (await openShell())(`volume list --json --http-url ${url}`)).toMatchObject({ lines: ['[]'] })
 })
 
+test('a list ends with a page that only repeats the one before', async () => {
+  const rows = [{ name: 'a', problem: 'x' }]
+  const { url } = await openStranger({ body: JSON.stringify({ rows, isTruncated: true }) })
+  const { lines } = await (await openShell())(`volume list --json --http-url ${url}`)
+  expect(JSON.parse(lines[0]!)).toEqual(rows)
+})
+
 test('shows a response whose values are beyond the limits for a request', async () => {
   const attempt = { id: 'a', topic: 't', partition: 0, offset: 0, attempt: 1, status: 200, response: '' }
   const attempts = [{ ...attempt, time: '2026-03-01T12:00:00Z', durationMs: -0.5 }]
