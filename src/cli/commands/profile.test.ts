@@ -108,7 +108,7 @@ test('only --profile chooses a protected profile', async () => {
 })
 
 test('lists and deletes profiles', async () => {
-  const { cli, target } = await newUser()
+  const { cli } = await newUser()
   expect((await cli('profile list')).lines).toEqual([
     'NAME  BROKERS  PROTOCOL        USER  STATE',
     'prod  prod:1   SASL_PLAINTEXT  ann   -',
@@ -118,6 +118,13 @@ test('lists and deletes profiles', async () => {
   expect(JSON.parse((await cli('profile list --json')).lines[0]!)).toMatchObject([
     { name: 'prod', current: false },
   ])
+})
+
+test('no command goes to another cluster after the profile in use was deleted', async () => {
+  const { cli, target } = await newUser()
+  await cli('profile delete test')
+  await expect(target({})).rejects.toThrow('there is no profile test (loggerhead profile use)')
+  await cli('profile use --none')
   expect(await target({})).toBe('')
 })
 

@@ -87,8 +87,12 @@ export function register(program: Command, terminal: Terminal): void {
     .argument('<profile>', 'the profile')
     .option('--json', 'print JSON')
     .action(async (name: string, options: OutputOptions) => {
-      await new ProfileFolder(terminal.env).delete(name)
+      const folder = new ProfileFolder(terminal.env)
+      await folder.delete(name)
       terminal.note(`deleted the profile ${name}`)
+      const advice =
+        'it was in use: choose another one with loggerhead profile use, or localhost with its --none'
+      if ((await folder.current()) === name) terminal.note(withOwnCommand(advice, terminal.command))
       await printResult({ terminal, options }, { name }, () => [])
     })
 }

@@ -77,9 +77,9 @@ export class ProfileFolder {
     await this.#write(this.fileOf(name), text)
   }
 
+  /** If the profile is in use, it stays chosen, so that commands fail rather than go to another cluster. */
   async delete(name: string): Promise<void> {
     await this.#disk.remove(await this.require(name))
-    if ((await this.current()) === name) await this.use(undefined)
   }
 
   async #write(path: string, text: string): Promise<void> {
