@@ -4,7 +4,7 @@
  */
 import { ensureEntry } from '../base/collections/maps.ts'
 import { type Disk, isSystemError, readWhole } from '../base/disk.ts'
-import { findPermissionAdvice } from '../base/file-permission.ts'
+import { unreadableText } from '../base/file-permission.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
 import { validateAcl } from '../cluster/controller/acl-alteration.ts'
 import { toPlainNumber, UnitError } from '../protocol/setting-units.ts'
@@ -56,7 +56,7 @@ const ACL_RESOURCES = {
 /** Reads a YAML file. Rejects with a `DeclarationError`, as the other functions of this file do. */
 export async function loadDeclarationFile(file: string, inputs: DeclarationInputs): Promise<Declaration> {
   const text = await readText(inputs.disk, file).catch(error => {
-    throw new DeclarationError([{ place: file, message: `cannot be read (${reasonOf(error)})` }])
+    throw new DeclarationError([{ place: file, message: whyUnreadable(error) }])
   })
   return loadDeclarationText(text, file, inputs)
 }
@@ -165,7 +165,7 @@ class DeclarationLoader {
       return [{ name, place: this.#source.placeOf(path), files, compatibility }]
     } catch (error) {
       const isInvalid = error instanceof SchemaFileError || error instanceof SchemaError
-      const message = isInvalid ? error.message : `${main} cannot be read (${reasonOf(error)})`
+      const message = isInvalid ? error.message : `${main} ${whyUnreadable(error)}`
       return this.#report(path, text === undefined ? message : message.replace(main, 'the schema'))
     }
   }
@@ -185,7 +185,7 @@ class DeclarationLoader {
         ? this.#inputs.env[env!] || missing(`set the variable ${env}`)
         : await readText(this.#inputs.disk, this.#resolve(file)).then(
             text => text.replace(/\r?\n$/, '') || missing(`${file} is empty`),
-            error => missing(`${file} cannot be read (${reasonOf(error)})`),
+            error => missing(`${file} ${whyUnreadable(error)}`),
           )
     return { name, place: this.#source.placeOf(path), password }
   }
@@ -282,8 +282,6 @@ async function readText(disk: Disk, path: string): Promise<string> {
   return (await readWhole(disk, path, FILE_BYTES_MAX)).toString().replace(/^\uFEFF/, '')
 }
 
-function reasonOf(error: unknown): string {
-  if (!isSystemError(error)) return (error as Error).message
-  const advice = findPermissionAdvice(error)
-  return advice ? `${error.code}: ${advice}` : error.code
+function whyUnreadable(error: unknown): string {
+  return isSystemError(error) ? unreadableText(error) : `cannot be read (${(error as Error).message})`
 }

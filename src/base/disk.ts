@@ -269,14 +269,16 @@ export function fileSizeOf(disk: Disk, path: string): Promise<number> {
   return withFile(disk, path, 'read', file => file.size())
 }
 
+/** Returns the contents of a file. For a pipe, it rejects with ESPIPE. */
 export async function readWhole(disk: Disk, path: string, bytesMax = Infinity): Promise<Buffer> {
   const file = await disk.open(path, { mode: 'read' })
   try {
     const size = await file.size()
     if (size > bytesMax) throw new RangeError(`the file has more than ${bytesMax} bytes`)
-    const bytes = Buffer.allocUnsafeSlow(size)
+    // A pipe has the size 0 too. Only a read tells it from an empty file.
+    const bytes = Buffer.allocUnsafeSlow(size || 1)
     const length = await file.read(0, bytes)
-    return bytes.subarray(0, length)
+    return bytes.subarray(0, Math.min(length, size))
   } finally {
     await file.close()
   }

@@ -15,6 +15,6 @@ export function findPermissionAdvice(error: unknown): string | undefined {
 
 /** Returns the rest of a sentence about a file that could not be read, such as `cannot be read (ENOENT)`. */
 export function unreadableText(error: unknown): string {
-  const advice = findPermissionAdvice(error)
+  const advice = hasCode(error, 'ESPIPE') ? 'it is a pipe; save it as a file' : findPermissionAdvice(error)
   return `cannot be read (${(error as NodeJS.ErrnoException).code})${advice ? `: ${advice}` : ''}`
 }

@@ -194,6 +194,16 @@ test('reads several files of settings, and the last one wins', () => {
   expect(rows).toContain(`broker.rack=r1 # ${first}:2`)
 })
 
+test.skipIf(process.platform === 'win32').each([
+  ['a client reads', 'topic list --command-config', 'NONSENSE'],
+  ['a broker refuses', 'config --config', 'cannot be read (ESPIPE): it is a pipe'],
+  ['apply refuses', 'apply', 'it is a pipe'],
+])('%s a pipe, rather than take it for an empty file', (_, words, message) => {
+  const line = `"$0" "$1" ${words} <(echo security.protocol=NONSENSE)`
+  const { stderr } = spawnSync('bash', ['-c', line, process.execPath, bin], { encoding: 'utf8' })
+  expect(stderr).toContain(message)
+})
+
 test('says so if all settings have their defaults, also without a terminal', () => {
   expect(run(['config'])).toMatchObject({
     status: 0,

@@ -2,8 +2,7 @@
  * Reads a plan of reassignments in the JSON format of Apache Kafka, which other planners write too:
  * `{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}]}`.
  */
-import { readWhole } from '../../base/disk.ts'
-import { NodeDisk } from '../../base/node/node-disk.ts'
+import { readInputFile } from '../../base/node/input-file.ts'
 import { topicPartitionKey } from '../../client/topic-partition.ts'
 import type { PlacedPartition } from '../../cluster/balance/replica-layout.ts'
 import { InputError } from '../failure.ts'
@@ -13,7 +12,7 @@ const EXAMPLE = '{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}'
 
 /** Returns the partitions of a plan. There is at least one, and none is there twice. */
 export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
-  const text = (await readWhole(new NodeDisk(), path)).toString('utf8')
+  const text = (await readInputFile(path)).toString('utf8')
   const entries = parseJsonInput<{ partitions?: unknown } | null>(text, path)?.partitions
   if (!Array.isArray(entries) || entries.length === 0)
     throw new InputError(`${path}: must have the form {"partitions": [${EXAMPLE}]}`)

@@ -12,9 +12,8 @@
  * variables do not count, because they may belong to another cluster.
  */
 
-import { readWhole } from '../../base/disk.ts'
 import { unreadableText } from '../../base/file-permission.ts'
-import { NodeDisk } from '../../base/node/node-disk.ts'
+import { readInputFile } from '../../base/node/input-file.ts'
 import { PropertiesError, parseProperties } from '../../settings/properties-file.ts'
 import { UsageError } from '../failure.ts'
 import { parseJaas } from './jaas.ts'
@@ -251,7 +250,7 @@ async function readSettings(file: ClientSetting): Promise<Entry[]> {
 /** Reads a file that a setting names. */
 export async function readFileOf({ text: path, origin }: ClientSetting): Promise<Buffer> {
   try {
-    return await readWhole(new NodeDisk(), path)
+    return await readInputFile(path)
   } catch (error) {
     throw new UsageError(`${origin}: ${path} ${unreadableText(error)}`)
   }

@@ -13,7 +13,7 @@ import {
   schemaTypeOf,
   summaryOf,
 } from '../../apply/schemas/schema-files.ts'
-import { readWhole } from '../../base/disk.ts'
+import { readInputFile } from '../../base/node/input-file.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { SchemaType } from '../../schemas/format.ts'
 import type { ClusterFlags } from '../connect/cluster-flags.ts'
@@ -70,9 +70,7 @@ export async function warnIfEmpty({ registry, terminal }: RegistryRun, subject: 
 /** Returns the text of a file, or of standard input for `-`. */
 export async function readText(terminal: Terminal, file: string): Promise<string> {
   const bytes =
-    file === '-'
-      ? Buffer.concat(await Array.fromAsync(terminal.input))
-      : await readWhole(new NodeDisk(), file)
+    file === '-' ? Buffer.concat(await Array.fromAsync(terminal.input)) : await readInputFile(file)
   return bytes.toString().replace(/^\uFEFF/, '')
 }
 

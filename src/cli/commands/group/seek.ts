@@ -1,6 +1,5 @@
 /** `loggerhead group seek`: moves the offsets of a group without members. */
-import { readWhole } from '../../../base/disk.ts'
-import { NodeDisk } from '../../../base/node/node-disk.ts'
+import { readInputFile } from '../../../base/node/input-file.ts'
 import { commitOffsets, type PartitionOffset } from '../../../client/group-offsets.ts'
 import { offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -87,7 +86,7 @@ async function offsetsFrom(
   { toGroup, toFile }: SeekOptions,
 ): Promise<PartitionOffset[]> {
   if (toFile !== undefined) {
-    const text = (await readWhole(new NodeDisk(), toFile)).toString('utf8')
+    const text = (await readInputFile(toFile)).toString('utf8')
     const offsets = parseSeekList(text, toFile)
     await requireTopics(
       client,

@@ -1,0 +1,14 @@
+/**
+ * Reads a file that the user of a command has named. It may be a pipe, as in `--command-config <(…)`.
+ *
+ * A pipe can be read only once, so its contents are kept for the life of the process.
+ */
+import { readFile, stat } from 'node:fs/promises'
+import { ensureEntry } from '../collections/maps.ts'
+
+const pipes = new Map<string, Promise<Buffer>>()
+
+/** Returns all bytes of a file or a pipe. Rejects with the error of the operating system. */
+export async function readInputFile(path: string): Promise<Buffer> {
+  return (await stat(path)).isFIFO() ? ensureEntry(pipes, path, () => readFile(path)) : readFile(path)
+}
