@@ -101,3 +101,18 @@ test('the log names only users who were created, if the brokers have different l
     },
   )
 })
+
+const plain = { 'sasl.enabled.mechanisms': 'PLAIN' }
+
+test.each([
+  ['no user', {}, [['SASL_PLAINTEXT']]],
+  ['no user for PLAIN', plain, [['SASL_PLAINTEXT']]],
+  ['a first user', { 'loggerhead.users': 'alice:a' }, []],
+  ['a user in JAAS', { ...plain, 'sasl.jaas.config': 'PlainLoginModule required user_a="b";' }, []],
+])('the log says whether nobody can log in on a broker with %s', async (_, users, warned) => {
+  const warn = vi.fn()
+  const settings = { listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093,SASL_PLAINTEXT://:9094', ...users }
+  await SimulatedCluster.playOn({ brokers: 1, settings, logger: { ...strictLogger, warn } }, async () => {})
+  const logged = warn.mock.calls.filter(([{ event }]) => event === 'no-users')
+  expect(logged.map(([{ listeners }]) => listeners)).toEqual(warned)
+})

@@ -20,7 +20,9 @@ import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
 import { arrayOf, int8, string } from '../../protocol/schema.ts'
 import { type Acl, aclText } from '../../security/acl.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
+import { hasSasl } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
+import { offeredMechanisms } from '../../settings/login-settings.ts'
 import { type ConfiguredUser, parseUsers } from '../../settings/security/user-list.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -75,6 +77,7 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
   const configured = bootstrapUsersOf(config)
   const { users = [], acls = [] } = (isNewCluster(metadata) && declared?.readAccess()) || {}
   const others = users.filter(([name]) => !configured.some(([one]) => one === name))
+  if (configured.length + others.length === 0) warnOfMissingUsers(broker)
   if (configured.length + others.length + acls.length === 0) return
   const salt = (list: readonly ConfiguredUser[]) =>
     Promise.all(
@@ -99,6 +102,21 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
       'the users in loggerhead.users were not created',
     )
   }
+}
+
+/** Warns of the listeners whose clients need a stored password, although there is none. */
+function warnOfMissingUsers({ config, logger }: BrokerCore): void {
+  const hasOtherUsers = (listener: string, mechanism: string) =>
+    mechanism === 'OAUTHBEARER' ||
+    (mechanism === 'PLAIN' && config.valueFor(listener, 'sasl.jaas.config', mechanism))
+  const listeners = config.listeners
+    .filter(one => hasSasl(one) && !offeredMechanisms(one.name, config).some(m => hasOtherUsers(one.name, m)))
+    .map(({ name }) => name)
+  if (listeners.length === 0) return
+  logger.warn(
+    { event: 'no-users', listeners },
+    'no client can log in on these listeners, because there is no user yet, and no default user: set LOGGERHEAD_USERS=NAME:PASSWORD',
+  )
 }
 
 function isNewCluster({ credentials, acls, partitionCount }: MetadataImage): boolean {
