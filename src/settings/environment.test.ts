@@ -398,6 +398,11 @@ describe('a cluster that cannot form', () => {
     expect(warningsOf({ ...zookeeper, ...member })).not.toContain('runs alone')
   })
 
+  test('because it listens only on the loopback of its container gets a warning', () => {
+    expect(warningsOf({ KAFKA_LISTENERS: 'PLAINTEXT://localhost:9092' })).toContain('as in PLAINTEXT://:9092')
+    expect(warningsOf({ KAFKA_LISTENERS: 'PLAINTEXT://:9092' })).not.toContain('loopback')
+  })
+
   test('because a voter listens on another port gets a warning with both ports', () => {
     const moved = { ...member, KAFKA_LISTENERS: 'PLAINTEXT://:9092,CONTROLLER://:9095' }
     expect(warningsOf(moved)).toContain(

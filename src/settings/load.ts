@@ -328,7 +328,7 @@ export class Config implements StartupSettings {
       // Only a start can report a missing address clearly, so it is looked up here already.
       if (quorum) for (const one of listeners) registeredAddress(one, quorum, this.nodeId, one.port)
       const texts = notices.map(text => ({ level: 'info', text }) as const)
-      return { listeners, quorum, notices: [...texts, ...this.#unserved(listeners)] }
+      return { listeners, quorum, notices: [...texts, ...this.#unreachable(listeners)] }
     } catch (error) {
       if (!(error instanceof SettingError)) throw error
       problems.push(`${error.setting}${originNoteOf(this, error.setting)} ${error.message}`)
@@ -349,10 +349,15 @@ export class Config implements StartupSettings {
 
   /**
    * Returns a warning for each advertised port on which the broker does not listen. In a container such ports
-   * are normal, because the ports of a container can be published under other numbers.
+   * are normal, because they can be published under other numbers, but they never reach its loopback.
    */
-  #unserved(listeners: readonly ListenerConfig[]): StartupNotice[] {
-    if (this.value('loggerhead.container')) return []
+  #unreachable(listeners: readonly ListenerConfig[]): StartupNotice[] {
+    if (this.value('loggerhead.container')) {
+      const [first] = listeners
+      if (!first || !this.isGiven('listeners') || !listeners.every(({ host }) => isLoopback(host))) return []
+      const text = `listeners${originNoteOf(this, 'listeners')} has only loopback addresses, which no published port and no other container reaches: leave the host out, as in ${first.name}://:${first.port}`
+      return [{ level: 'warn', text }]
+    }
     const setting = `advertised.listeners${originNoteOf(this, 'advertised.listeners')}`
     return unservedEndpoints(listeners).map(({ advertised, listener }) => ({
       level: 'warn',
@@ -519,6 +524,8 @@ function ignoredNotices({ given, table }: Config): StartupNotice[] {
 
 /** Returns what an unknown name may be meant to be, as the end of a sentence. */
 function adviceOn({ name, origin }: GivenSetting, table: SettingsTable): string {
+  // Confluent's own settings often end like one of Kafka's.
+  if (name.startsWith('confluent.')) return ''
   if (!isComposeVariable(origin)) return didYouMean(name, table.keys())
   const listeners = name.replace(/\.port$/, '.listeners')
   return `, which only compose files read${table.has(listeners) ? `; the broker reads ${variableOf(listeners)}` : ''}`
