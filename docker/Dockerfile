@@ -65,7 +65,9 @@ RUN ln -s /opt/loggerhead/bin/loggerhead.js /usr/local/bin/loggerhead && loggerh
     done \
  && ln -s /etc/confluent/docker/ensure /opt/bitnami/scripts/kafka/setup.sh \
  && ln -s /opt/loggerhead/docker/entrypoint /__cacert_entrypoint.sh \
- && { command -v nc || ln -s /opt/loggerhead/docker/kafka-tool /usr/local/bin/nc; }
+ && for tool in dub keytool nc; do \
+      command -v "$tool" || ln -s /opt/loggerhead/docker/kafka-tool "/usr/local/bin/$tool" || exit 1; \
+    done
 
 # With these thresholds, the C library returns freed memory to the system immediately. Containers often have
 # little memory. docs/reference/load.md has the measurements.

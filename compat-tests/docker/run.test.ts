@@ -164,6 +164,28 @@ describeDocker('docker run', () => {
     },
   )
 
+  test('names the user id if a script may have to write to an empty folder of the host, but cannot', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'loggerhead-docker-data-'))
+    folders.push(folder)
+    await chmod(folder, 0o555)
+    const runWith = (mount: string) =>
+      runContainer({ options: ['-v', `${folder}:${mount}`], command: ['true'] })
+    expect(await runWith('/ids')).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching('/ids.*chown 10001'),
+    })
+    expect(await runWith('/ids:ro')).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  test.each([
+    ['dub template /etc/confluent/docker/kafka.properties.template /etc/kafka/kafka.properties', 0, /^$/],
+    ['dub template /own.template /tmp/own', 1, /supports only this form/],
+    ['keytool -importkeystore', 1, /Keep a Java image/],
+  ])('runs %s, or says what to do instead', async (line, code, message) => {
+    const stderr = expect.stringMatching(message)
+    expect(await runContainer({ command: line.split(' ') })).toMatchObject({ code, stderr })
+  })
+
   test.each(['/tmp/kafka-logs', '/tmp/kraft-combined-logs'])(
     'stores its data in a volume at %s, where Apache’s image has it by default',
     async path => {
