@@ -46,6 +46,12 @@ test('restores a snapshot once, and again only if it may replace the keys', { ta
   })
 })
 
+test('restores with the settings of a broker that requires a login', { tags: 'system' }, async () => {
+  const file = join(folder, 'server.properties')
+  await writeFile(file, 'listeners=SASL_PLAINTEXT://localhost:9092')
+  expect(await restore(saved, '--replace', '--config', file)).toMatchObject({ code: 0 })
+})
+
 test('refuses a file that is damaged, has no checksum, or belongs to something else', async () => {
   const damaged = Buffer.from(saved)
   damaged[9_000]! ^= 1

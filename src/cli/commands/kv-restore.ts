@@ -169,7 +169,7 @@ async function openSnapshot(file: File, { skipHashCheck }: RestoreOptions): Prom
 /** The broker listens only on a port that nobody knows. */
 function withoutClients(options: ConfigOptions): ConfigOptions {
   const off = Object.fromEntries(switchedServicesOf(allSettings()).map(name => [switchOf(name), 'false']))
-  return { ...withSettings(options, off, '--set'), host: '127.0.0.1', port: '0' }
+  return withSettings(options, { ...off, listeners: 'PLAINTEXT://127.0.0.1:0' }, '--set')
 }
 
 async function fill(
