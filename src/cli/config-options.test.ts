@@ -2,25 +2,14 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
-import { type ConfigOptions, collectSetting, configFrom, requirePlainListeners } from './config-options.ts'
+import { type ConfigOptions, collectSetting, configFrom } from './config-options.ts'
 
-test('refuses to replace listeners that ask for a login or for TLS', () => {
-  const check =
-    (listeners: string, map = '') =>
-    () =>
-      requirePlainListeners(
-        { overrides: { listeners, 'listener.security.protocol.map': map } },
-        '--nodes',
-        '',
-      )
-  expect(check('PLAINTEXT://:1, SASL_SSL://:2')).toThrow('asks for SASL_SSL')
-  expect(check('outer://:1', 'OUTER:SSL')).toThrow('asks for SSL')
-  expect(check('PLAINTEXT://:1', 'PLAINTEXT:PLAINTEXT,SSL:SSL')).not.toThrow()
-})
-
-async function withLogin(options: Partial<ConfigOptions>) {
+async function withLogin(
+  options: Partial<ConfigOptions>,
+  text = 'listeners=SASL_PLAINTEXT://localhost:9192',
+) {
   const file = join(await temporaryFolder(), 'server.properties')
-  await writeFile(file, 'listeners=SASL_PLAINTEXT://localhost:9192\n')
+  await writeFile(file, text)
   return configFrom({ config: [file], set: [], ...options })
 }
 
@@ -35,3 +24,16 @@ test('--set may replace such a listener, because it names the protocol', async (
   const set = collectSetting('listeners=PLAINTEXT://localhost:9194', [])
   expect((await withLogin({ port: '9193', set })).listeners).toMatchObject([{ port: 9194 }])
 })
+
+test('--port moves a listener whose name keeps its login', async () => {
+  const text = 'listeners=PLAINTEXT://:9192\nlistener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT'
+  const { listeners } = await withLogin({ port: '9193' }, text)
+  expect(listeners).toMatchObject([{ port: 9193, protocol: 'SASL_PLAINTEXT' }])
+})
+
+test.each(['/dev/stdin', '/dev/fd/3', '/proc/self/fd/0'])(
+  'refuses the settings file %s, which a child process would not get',
+  async path => {
+    await expect(configFrom({ config: [path], set: [] })).rejects.toThrow('exists only for this process')
+  },
+)

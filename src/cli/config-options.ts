@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { readWhole } from '../base/disk.ts'
 import { unreadableText } from '../base/file-permission.ts'
 import { formatAddress } from '../base/network.ts'
+import { isDescriptorPath } from '../base/node/input-file.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { allSettings } from '../services/catalogue.ts'
 import {
@@ -11,10 +12,10 @@ import {
   type ConfigFile,
   type ConfigSources,
   loadConfig,
-  rawSettings,
   type SettingFlag,
 } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
+import { findSecuredListener } from '../settings/security/secured-listener.ts'
 import { switchedServicesOf, switchOf } from '../settings/service-switches.ts'
 import { splitCommaList } from '../settings/setting.ts'
 import { UsageError } from './failure.ts'
@@ -89,34 +90,19 @@ export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> 
   const files = await Promise.all(options.config.map(readConfigFile))
   const sources = { files, env: process.env, flags: flagsOf(options), table: allSettings() }
   const { flag } = sources.flags.findLast(({ name }) => name === 'listeners') ?? {}
-  if (flag === '--port' || flag === '--host')
-    requirePlainListeners(
-      { ...sources, flags: options.set },
-      flag,
-      'change the address in that setting instead',
+  const secured =
+    (flag === '--port' || flag === '--host') && findSecuredListener({ ...sources, flags: options.set })
+  if (secured && secured.protocol !== findSecuredListener(sources)?.protocol)
+    throw new UsageError(
+      `${secured.text}, but ${flag} replaces the listeners by one without it: change the address in that setting instead`,
     )
   return sources
 }
 
-/**
- * Throws if the user's listeners ask for a login or for TLS, because `flag` would replace them by ones that
- * serve everybody. The settings need not be valid without that option.
- */
-export function requirePlainListeners(sources: ConfigSources, flag: string, remedy: string): void {
-  const given = new Map(rawSettings(sources).map(setting => [setting.name, setting]))
-  const entriesOf = (name: string) =>
-    (given.get(name)?.raw.toUpperCase().split(',') ?? []).map(one => one.split(':').map(part => part.trim()))
-  const protocols = new Map(entriesOf('listener.security.protocol.map').map(([name, to]) => [name, to]))
-  const secured = entriesOf('listeners')
-    .map(([name = '']) => protocols.get(name) ?? name)
-    .find(protocol => /^(?:SASL_|SSL$)/.test(protocol))
-  if (secured === undefined) return
-  throw new UsageError(
-    `listeners (${given.get('listeners')!.origin}) asks for ${secured}, but ${flag} replaces the listeners by ones without a login: ${remedy}`,
-  )
-}
-
 async function readConfigFile(path: string): Promise<ConfigFile> {
+  // The processes of --detach and --workers read the files again, and would find an empty one.
+  if (isDescriptorPath(path))
+    throw new UsageError(`--config ${path} exists only for this process: save it as a file`)
   try {
     return { path, text: (await readWhole(new NodeDisk(), path)).toString('utf8') }
   } catch (error) {

@@ -196,7 +196,7 @@ test('reads several files of settings, and the last one wins', () => {
 
 test.skipIf(process.platform === 'win32').each([
   ['a client reads', 'topic list --command-config', 'NONSENSE'],
-  ['a broker refuses', 'config --config', 'cannot be read (ESPIPE): it is a pipe'],
+  ['a broker refuses', 'config --config', 'save it as a file'],
   ['apply refuses', 'apply', 'it is a pipe'],
 ])('%s a pipe, rather than take it for an empty file', (_, words, message) => {
   const line = `"$0" "$1" ${words} <(echo security.protocol=NONSENSE)`

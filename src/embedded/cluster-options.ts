@@ -1,9 +1,10 @@
 /** The options of `createCluster`, and the settings of each broker that result from them. */
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
-import { type Config, loadConfig } from '../settings/load.ts'
+import { type Config, loadConfig, type SettingFlag } from '../settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../settings/security/certificate-settings.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
+import { findSecuredListener } from '../settings/security/secured-listener.ts'
 import {
   type BrokerOptions,
   COMMON_OPTIONS,
@@ -108,6 +109,12 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const { nodeId, nodeIds, ports, issued } = node
   const { dataDir, dev = dataDir === undefined } = options
   const { protocol, settings: security } = securityOf(options, issued)
+  const own = { ...options.extraConfig, ...settingTextsOf(options.config ?? {}) }
+  const secured = findSecuredListener({ flags: flagsOf(own) })
+  if (secured && secured.protocol !== protocol)
+    throw new TypeError(
+      `${secured.text}, but a cluster chooses its listeners itself: use the options users and tls`,
+    )
   const replicas = Math.min(3, nodeIds.length)
   const advertised = allPorts().flatMap(({ advertisedSetting }) => advertisedSetting ?? [])
   const settings = {
@@ -131,8 +138,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     'share.coordinator.state.topic.num.partitions': 3,
     ...security,
     ...fixedKeyOf(options, ports.services.s3),
-    ...options.extraConfig,
-    ...settingTextsOf(options.config ?? {}),
+    ...own,
     'node.id': nodeId,
     'log.dirs': `${dataDir ?? '/data'}/${nodeId}`,
     listeners: `${protocol}://localhost:${ports.clients},CONTROLLER://${peerHostOf(nodeId)}:${PEER_PORT}`,
@@ -148,10 +154,13 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
 }
 
 function load(settings: object): Config {
-  const flags = Object.entries(settings).map(([name, value]) => ({
+  return loadConfig({ flags: flagsOf(settings), table: allSettings() })
+}
+
+function flagsOf(settings: object): SettingFlag[] {
+  return Object.entries(settings).map(([name, value]) => ({
     name,
     text: String(value),
     flag: 'createCluster',
   }))
-  return loadConfig({ flags, table: allSettings() })
 }

@@ -203,6 +203,12 @@ describe('a cluster', () => {
     await expect(cluster.start()).rejects.toThrow('the cluster is closed')
   })
 
+  test('does not replace a listener with a login by one without', async () => {
+    await expect(createCluster({ config: { listeners: 'SASL_PLAINTEXT://:9092' } })).rejects.toThrow(
+      'asks for SASL_PLAINTEXT, but a cluster chooses its listeners itself',
+    )
+  })
+
   test('refuses what it does not know', async () => {
     const misspelled = { node: 3 } as ClusterOptions
     await expect(createCluster(misspelled)).rejects.toThrow(

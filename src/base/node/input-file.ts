@@ -4,6 +4,7 @@
  * A pipe can be read only once, so its contents are kept for the life of the process.
  */
 import { readFile, stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { ensureEntry } from '../collections/maps.ts'
 
 const pipes = new Map<string, Promise<Buffer>>()
@@ -11,4 +12,9 @@ const pipes = new Map<string, Promise<Buffer>>()
 /** Returns all bytes of a file or a pipe. Rejects with the error of the operating system. */
 export async function readInputFile(path: string): Promise<Buffer> {
   return (await stat(path)).isFIFO() ? ensureEntry(pipes, path, () => readFile(path)) : readFile(path)
+}
+
+/** Returns whether a path names an open file of this process, and so means something else in any other. */
+export function isDescriptorPath(path: string): boolean {
+  return /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/)/.test(resolve(path))
 }

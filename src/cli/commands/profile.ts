@@ -1,6 +1,7 @@
 /** `loggerhead profile …`: saves the address and the login of a cluster under a name. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { isDescriptorPath } from '../../base/node/input-file.ts'
 import { formatProperty } from '../../settings/properties-file.ts'
 import { ClientSettings, type ConnectFlags, FINGERPRINT, readFileOf } from '../connect/client-settings.ts'
 import { fetchAuthorities } from '../connect/cluster-authorities.ts'
@@ -116,6 +117,8 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   const saved = new Map([['bootstrap.servers', brokers.text]])
   for (const [setting, value] of settings.entries()) {
     const isFile = /^ssl\..*\.location$/.test(setting)
+    if (isFile && isDescriptorPath(value.text))
+      throw new UsageError(`${value.origin}: ${value.text} exists only for this command: save it as a file`)
     if (isFile) await readFileOf(value)
     saved.set(setting, isFile ? resolve(value.text) : value.text)
   }

@@ -6,7 +6,9 @@
  */
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../settings/load.ts'
-import { type ConfigOptions, configFrom, requirePlainListeners, sourcesOf } from '../config-options.ts'
+import { findSecuredListener } from '../../settings/security/secured-listener.ts'
+import { type ConfigOptions, configFrom, sourcesOf } from '../config-options.ts'
+import { UsageError } from '../failure.ts'
 import type { ClusterShape, LocalClusterIdentity } from './cluster-folder.ts'
 import { freePorts, requireFree } from './free-ports.ts'
 import { choosePorts, clusterSettings, dependentSettings, type NodeSettings } from './node-settings.ts'
@@ -29,11 +31,11 @@ export async function nodesTopology(
   { network }: World,
 ): Promise<ClusterTopology> {
   const { host: _host, port: _port, ...others } = options
-  requirePlainListeners(
-    await sourcesOf(others),
-    '--nodes',
-    'use --workers, which keeps them, or leave the setting out',
-  )
+  const secured = findSecuredListener(await sourcesOf(others))
+  if (secured)
+    throw new UsageError(
+      `${secured.text}, but --nodes replaces the listeners by ones without a login: use --workers, which keeps them, or leave the setting out`,
+    )
   const ports = await choosePorts(count, options.port, wanted => freePorts(network, wanted))
   return {
     kind: 'nodes',
