@@ -25,9 +25,6 @@ const OWN_SECURITY =
   /^loggerhead\.(?:(?:s3|console|certificates)\.|(?:cluster\.secret|users)$|http\.tls\.|\w+\.enable$)/
 /** Close to `sasl.enabled.mechanisms`, and copied into many compose files, where Kafka ignores it too. */
 const TOLERATED = 'ssl.enabled.mechanisms'
-/** A setting that restricts one listener, whose name has been split into several words. */
-const SPLIT_LISTENER =
-  /^listener\.name\.(\w+\.[\w.]+)\.(ssl\.(?:client\.auth|enabled\.protocols|cipher\.suites|truststore\.(?:location|certificates))|sasl\.enabled\.mechanisms|connections\.max\.reauth\.ms)$/
 /** The variables with which MinIO also takes its key. */
 const MINIO_KEY = /^MINIO_(?:ROOT_(?!USER$|PASSWORD$)(?:US|PA)|(?:ACCESS|SECRET)_KEY(?:_FILE)?$)/
 
@@ -76,12 +73,8 @@ function findMeantVariable(variable: string, table: SettingsTable): string | und
 export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessEnv): string[] {
   const listeners = settings.value('listeners').map(text => text.split(':')[0]!.toLowerCase())
   const ofListeners = [...settings.given.values()].flatMap(({ name, text, origin }) => {
-    // In a variable, the underscore of a name such as SASL_SSL must be doubled.
-    const [, words = '', own = ''] = SPLIT_LISTENER.exec(name) ?? []
-    const joined = words.replaceAll('.', '_')
-    const intended = `listener.name.${joined}.${own}`
-    if (listeners.includes(joined) && text !== (settings.text(intended) ?? settings.text(own)))
-      return `${name} (${origin}) names no listener${suggestionOf(name, [intended], origin)}`
+    const intended = listeners.map(one => findSplitName({ name, text }, one, settings)).find(Boolean)
+    if (intended) return `${name} (${origin}) names no listener${suggestionOf(name, [intended], origin)}`
     const [, typed = '', rest = ''] = /^listener\.name\.([^.]+)\.(.+)$/.exec(name) ?? []
     if (!KAFKA_SECURITY.test(findMeantSetting(name)?.name ?? '') || listeners.includes(typed)) return []
     if (settings.table.has(`${OWN}.${typed}.enable`)) return []
@@ -103,6 +96,31 @@ export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessE
     .filter(variable => env[variable] && MINIO_KEY.test(variable))
     .map(variable => `${variable} is not read, so S3 has no key: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD`)
   return [...ofListeners, ...ofMinio]
+}
+
+/**
+ * Returns the intended name of a setting that would restrict a listener, if that name had not been split: in
+ * a variable, the underscore of SASL_SSL must be doubled, and a hyphen is three underscores.
+ */
+function findSplitName(
+  { name, text }: { name: string; text: string },
+  listener: string,
+  settings: StartupSettings,
+): string | undefined {
+  const prefix = `listener.name.${listener}.`
+  const split = (words: string) => words.replace(/[_-]/g, '.')
+  if (name.startsWith(prefix) || !split(name).startsWith(split(prefix))) return undefined
+  const intended = prefix + name.slice(prefix.length)
+  const meant = findMeantSetting(intended)
+  // Without its users or its key, a listener admits nobody more. Many compose files have such variables.
+  if (
+    !meant ||
+    meant.ignored ||
+    !KAFKA_SECURITY.test(meant.name) ||
+    /jaas|key|password|\.type$/.test(meant.name)
+  )
+    return undefined
+  return text === (settings.text(intended) ?? settings.text(meant.name)) ? undefined : intended
 }
 
 /** Returns whether a name has our prefix, also misspelled, or after the prefix of a listener. */

@@ -51,6 +51,20 @@ test.each([
 )
 
 test.each([
+  ['EXT_APPS_SSL_CLIENT_AUTH', 'required', 'EXT___APPS_SSL_CLIENT_AUTH'],
+  ['EXT__APPS_SSL_CLIENT_AUTH', 'required', 'EXT___APPS_SSL_CLIENT_AUTH'],
+  ['EXT_APPS_PLAIN_CONNECTIONS_MAX_REAUTH_MS', '1000', 'EXT___APPS_PLAIN_CONNECTIONS_MAX_REAUTH_MS'],
+  ['EXT_APPS_SASL_OAUTHBEARER_EXPECTED_AUDIENCE', 'a', 'EXT___APPS_SASL_OAUTHBEARER_EXPECTED_AUDIENCE'],
+])('%s for a listener with a hyphen stops the start', (typed, text, meant) => {
+  const env = {
+    KAFKA_LISTENERS: 'EXT-APPS://:9092',
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'EXT-APPS:SASL_PLAINTEXT',
+    [`KAFKA_LISTENER_NAME_${typed}`]: text,
+  }
+  expect(problemsOf({ env })).toContain(`did you mean KAFKA_LISTENER_NAME_${meant}?`)
+})
+
+test.each([
   ['KAFKA_CONTROLLER_LISTENER_NAME', 'mean KAFKA_CONTROLLER_LISTENER_NAMES'],
   ['LOGGERHEAD_S3_ACCESS_KEY', 'mean LOGGERHEAD_S3_ACCESS_KEY_ID'],
   ['LOGGERHEAD_CLUSTER_SECRETS', 'mean LOGGERHEAD_CLUSTER_SECRET'],
