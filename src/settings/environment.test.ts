@@ -399,7 +399,7 @@ describe('a cluster that cannot form', () => {
   })
 
   test('because it listens only on the loopback of its container gets a warning', () => {
-    expect(warningsOf({ KAFKA_LISTENERS: 'PLAINTEXT://localhost:9092' })).toContain('as in PLAINTEXT://:9092')
+    expect(warningsOf({ KAFKA_LISTENERS: 'PLAINTEXT://localhost:9092' })).toContain('only loopback addresses')
     expect(warningsOf({ KAFKA_LISTENERS: 'PLAINTEXT://:9092' })).not.toContain('loopback')
   })
 

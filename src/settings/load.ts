@@ -353,9 +353,13 @@ export class Config implements StartupSettings {
    */
   #unreachable(listeners: readonly ListenerConfig[]): StartupNotice[] {
     if (this.value('loggerhead.container')) {
-      const [first] = listeners
-      if (!first || !this.isGiven('listeners') || !listeners.every(({ host }) => isLoopback(host))) return []
-      const text = `listeners${originNoteOf(this, 'listeners')} has only loopback addresses, which no published port and no other container reaches: leave the host out, as in ${first.name}://:${first.port}`
+      if (
+        listeners.length === 0 ||
+        !this.isGiven('listeners') ||
+        !listeners.every(({ host }) => isLoopback(host))
+      )
+        return []
+      const text = `listeners${originNoteOf(this, 'listeners')} has only loopback addresses, which no published port and no other container reaches: leave out the host of the listener that they should use, as in NAME://:PORT`
       return [{ level: 'warn', text }]
     }
     const setting = `advertised.listeners${originNoteOf(this, 'advertised.listeners')}`
