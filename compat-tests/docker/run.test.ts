@@ -308,6 +308,15 @@ describeDocker('docker run', () => {
     expect(config.stdout).toMatch(/^num\.partitions +3 /m)
   })
 
+  test('kafka-server-start does not go on without a file that it cannot see', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'loggerhead-docker-closed-'))
+    folders.push(folder)
+    await chmod(folder, 0o600)
+    const command = ['kafka-server-start', '/etc/kafka/kraft/server.properties']
+    const { code, stderr } = await runContainer({ options: ['-v', `${folder}:/etc/kafka/kraft:ro`], command })
+    expect([code, stderr]).toEqual([2, expect.stringContaining('server.properties cannot be read (EACCES)')])
+  })
+
   test('a mounted file that cannot be read is an error', async () => {
     const { code, stderr } = await runContainer({ options: await mountedFile('node.id=7\n', 0o700) })
     expect(code).toBe(2)
