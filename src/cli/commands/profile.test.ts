@@ -120,6 +120,16 @@ test('lists and deletes profiles', async () => {
   ])
 })
 
+test('a file without an address does not lead from the profile in use to localhost', async () => {
+  const { target, home } = await newUser()
+  const commandConfig = join(home, 'empty.properties')
+  writeFileSync(commandConfig, '')
+  await expect(target({ commandConfig })).rejects.toThrow(
+    'the place of the profile test, but names no cluster',
+  )
+  expect(await target({ commandConfig, brokers: 'other:1' })).toBe('other:1')
+})
+
 test('no command goes to another cluster after the profile in use was deleted', async () => {
   const { cli, target } = await newUser()
   await cli('profile delete test')

@@ -11,12 +11,15 @@
  */
 import { ensureEntry } from '../../base/collections/maps.ts'
 import { ClientSettings, type ConnectFlags, namesBrokers } from '../connect/client-settings.ts'
+import { CLI_SERVICES } from '../connect/services.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 import { ProfileFolder } from './profile-folder.ts'
 
 /** The setting of a profile that works only where the command line names it. */
 export const PROTECTED = 'loggerhead.protected'
+
+const ADDRESSES = ['bootstrap.servers', ...CLI_SERVICES.map(({ setting }) => setting)]
 
 interface Choice {
   readonly name: string
@@ -64,11 +67,19 @@ export async function settingsFor(
   const { env } = terminal
   const choice = await chooseProfile(options, env)
   if (!choice) {
-    const variable = rivalOption(options) ? undefined : rivalVariable(env)
+    const option = rivalOption(options)
+    const rival = option ?? rivalVariable(env)
+    const settings = await ClientSettings.load(options, env)
+    const hasAddress = ADDRESSES.some(setting => settings.get(setting))
+    if (!rival || (option && hasAddress)) return settings
     // The command does not need the profiles, so an unreadable folder must not stop it.
-    const unused = variable && (await new ProfileFolder(env).current().catch(() => undefined))
-    if (unused) noteOnce(terminal, `${variable} takes precedence over the profile ${unused}`)
-    return ClientSettings.load(options, env)
+    const unused = env.LOGGERHEAD_PROFILE || (await new ProfileFolder(env).current().catch(() => undefined))
+    if (unused && !hasAddress)
+      throw new UsageError(
+        `${rival} takes the place of the profile ${unused}, but names no cluster: add --brokers`,
+      )
+    if (unused) noteOnce(terminal, `${rival} takes precedence over the profile ${unused}`)
+    return settings
   }
   const { name, origin } = choice
   const file = await new ProfileFolder(env).require(name, origin)
