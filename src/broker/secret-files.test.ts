@@ -120,6 +120,21 @@ describe("Bitnami's image", () => {
     await expect(load(users)).rejects.toThrow('has 2 entries, and KAFKA_CLIENT_PASSWORDS has 0')
     expect((await load(listeners)).value('loggerhead.users')).toBeNull()
   })
+
+  test('offers PLAIN by default, for users of any source', async () => {
+    const mechanismsOf = async (...sources: Parameters<typeof load>) =>
+      (await load(...sources)).value('sasl.enabled.mechanisms')
+    const kafka = { KAFKA_LISTENERS: 'SASL_PLAINTEXT://:9092' }
+    const jaas = {
+      '/opt/bitnami/kafka/conf/kafka_jaas.conf': 'KafkaServer { PlainLoginModule required user_a="a"; };',
+    }
+    expect(await mechanismsOf({ KAFKA_CFG_LISTENERS: kafka.KAFKA_LISTENERS })).toContain('PLAIN')
+    expect(await mechanismsOf(kafka, jaas)).toContain('PLAIN')
+    expect(await mechanismsOf(kafka)).not.toContain('PLAIN')
+    expect(
+      await mechanismsOf({ ...kafka, KAFKA_CFG_SASL_ENABLED_MECHANISMS: 'SCRAM-SHA-512' }, jaas),
+    ).toEqual(['SCRAM-SHA-512'])
+  })
 })
 
 describe('a JAAS file', () => {
@@ -154,6 +169,7 @@ describe('a JAAS file', () => {
     ['-Djava.security.auth.login.config==/etc/jaas.conf', '/etc/jaas.conf'],
     ['-Djava.security.auth.login.config="file:///etc/jaas.conf"', '/etc/jaas.conf'],
     ['', '/opt/bitnami/kafka/config/kafka_jaas.conf'],
+    ['', '/opt/bitnami/kafka/conf/kafka_jaas.conf'],
   ])('is found with KAFKA_OPTS=%s at %s', async (KAFKA_OPTS, path) => {
     const config = await load({ ...env, KAFKA_OPTS }, { [path]: section('KafkaServer', 'user_alice="a"') })
     expect(usersOf(config, 'A')).toEqual({ alice: 'a' })

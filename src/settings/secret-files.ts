@@ -40,8 +40,8 @@ const PASSWORD_FILES = {
   KAFKA_SSL_KEY_CREDENTIALS: 'ssl.key.password',
   KAFKA_SSL_TRUSTSTORE_CREDENTIALS: 'ssl.truststore.password',
 }
-/** The folders in which Bitnami's image looks for files. The first takes precedence. */
-const BITNAMI_FOLDERS = ['/bitnami/kafka/config', '/opt/bitnami/kafka/config']
+/** The folders in which Bitnami's image looks for files, by precedence. Older versions use the last. */
+const BITNAMI_FOLDERS = ['/bitnami/kafka/config', '/opt/bitnami/kafka/config', '/opt/bitnami/kafka/conf']
 const BITNAMI_JAAS = 'kafka_jaas.conf'
 const BITNAMI = "default of Bitnami's image"
 const OWN_SECRETS = {
@@ -161,13 +161,13 @@ class SecretFiles {
       const counts = `KAFKA_CLIENT_USERS has ${users.length} entries, and KAFKA_CLIENT_PASSWORDS has ${passwords.length}`
       throw new ConfigError([`${counts}: give each user one password`])
     }
-    if (users.length === 0) return
-    this.#add(
-      'loggerhead.users',
-      users.map((user, i) => `${user}:${passwords[i]}`).join(),
-      'KAFKA_CLIENT_USERS',
-    )
-    this.#add('sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', BITNAMI)
+    const list = users.map((user, i) => `${user}:${passwords[i]}`).join()
+    this.#add('loggerhead.users', list, 'KAFKA_CLIENT_USERS')
+    const config = this.#config
+    const hasItsVariables =
+      config.value('loggerhead.container') && config.origin('listeners')?.startsWith('KAFKA_CFG_')
+    if (list || hasItsVariables || (await this.#findBitnamiFile(BITNAMI_JAAS)))
+      this.#add('sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', BITNAMI)
   }
 
   async addFormattedUsers(): Promise<void> {
