@@ -128,6 +128,7 @@ function availabilityWarnings(settings: StartupSettings): string[] {
       `${setting}${originNoteOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
     ]
   }
+  const raise = `${brokerCountOf(settings) ? '' : 'once there are three brokers, '}set it to 3`
   const needsBoth = 'a partition with two replicas needs both, so it is less available than with one'
   const warnings = INTERNAL_TOPICS.flatMap(({ setting, topic, stores }) => {
     const factor = settings.value(setting)
@@ -135,10 +136,10 @@ function availabilityWarnings(settings: StartupSettings): string[] {
     if (factor > 2 || (setting === SHARE_FACTOR && settings.origin(setting) === undefined)) return []
     const risk = factor === 2 ? needsBoth : `a lost disk takes some ${stores} with it`
     const remedy = `loggerhead cluster balance --replicas 3 --topic ${topic}`
-    return `${shown(settings, setting)}: ${risk}; set it to 3, and if ${topic} exists already, run \`${remedy}\``
+    return `${shown(settings, setting)}: ${risk}; ${raise}, and if ${topic} exists already, run \`${remedy}\``
   })
   if (settings.value('default.replication.factor') !== 2) return warnings
-  const remedy = 'set it to 3; `loggerhead cluster health` names the topics that have two already'
+  const remedy = `${raise}; \`loggerhead cluster health\` names the topics that have two already`
   return [...warnings, `${shown(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
 }
 

@@ -217,6 +217,11 @@ describe('replication', () => {
     ])
   })
 
+  test('advises three replicas only for three brokers, if it cannot count them', () => {
+    const env = { KAFKA_PROCESS_ROLES: 'broker', KAFKA_DEFAULT_REPLICATION_FACTOR: '2' }
+    expect(warningsOf(node(4, env))).toContainEqual(expect.stringContaining('once there are three brokers'))
+  })
+
   test('warns that two nodes are less available than one', () => {
     expect(warningsOf(node(1, { KAFKA_CONTROLLER_QUORUM_VOTERS: '1@a:9093,2@b:9093' }))).toEqual([
       expect.stringMatching(/^controller.quorum.voters .* has two nodes, .*: add a third node$/),
