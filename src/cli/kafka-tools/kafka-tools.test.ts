@@ -45,6 +45,7 @@ describe('a command line', () => {
     ['kafka-acls --remove --force', 'needs a resource'],
     ['kafka-acls --remove --topic a', 'needs --force'],
     ['kafka-configs --alter --entity-type topics --add-config a=1', 'needs --entity-name'],
+    ['kafka-cluster list-endpoints --bootstrap-controller c:9093', "as a controller's health check"],
     ['cub zk-ready zk:2181 30', 'cub needs exactly one of kafka-ready'],
   ])('%s fails before it connects', async (line, message) => {
     const result = await call(`${line} --bootstrap-server 127.0.0.1:1`)

@@ -56,6 +56,10 @@ export function parseToolLine(
       values.set(flag, [...(values.get(flag) ?? []), item.value ?? ''])
     }
   }
+  if (values.has('--bootstrap-controller'))
+    throw new UsageError(
+      `${name} does not support --bootstrap-controller here, because controllers serve only other nodes: use --bootstrap-server with a broker, or /opt/loggerhead/docker/health as a controller's health check`,
+    )
   const [chosen, second] = names.filter(one => one === '' || one === args[0] || values.has(one))
   const instead = `For everything else, see loggerhead ${tool.command} --help`
   if (chosen === undefined || second !== undefined)
