@@ -48,7 +48,16 @@ test('restores a snapshot once, and again only if it may replace the keys', { ta
 
 test('restores with the settings of a broker that requires a login', { tags: 'system' }, async () => {
   const file = join(folder, 'server.properties')
-  await writeFile(file, 'listeners=SASL_PLAINTEXT://localhost:9092')
+  await writeFile(
+    file,
+    [
+      'listeners=APPS://localhost:9092',
+      'advertised.listeners=APPS://kafka:9092',
+      'listener.security.protocol.map=APPS:SASL_PLAINTEXT',
+      'inter.broker.listener.name=APPS',
+      'loggerhead.users=ann:secret',
+    ].join('\n'),
+  )
   expect(await restore(saved, '--replace', '--config', file)).toMatchObject({ code: 0 })
 })
 

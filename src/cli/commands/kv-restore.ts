@@ -166,10 +166,17 @@ async function openSnapshot(file: File, { skipHashCheck }: RestoreOptions): Prom
   }
 }
 
-/** The broker listens only on a port that nobody knows. */
+/** The broker listens only on a port that nobody knows, and that requires a login. */
 function withoutClients(options: ConfigOptions): ConfigOptions {
   const off = Object.fromEntries(switchedServicesOf(allSettings()).map(name => [switchOf(name), 'false']))
-  return withSettings(options, { ...off, listeners: 'PLAINTEXT://127.0.0.1:0' }, '--set')
+  const listener = {
+    listeners: 'RESTORE://127.0.0.1:0',
+    'advertised.listeners': 'RESTORE://127.0.0.1:0',
+    'listener.security.protocol.map': 'RESTORE:SASL_PLAINTEXT',
+    'inter.broker.listener.name': 'RESTORE',
+    'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
+  }
+  return withSettings(options, { ...off, ...listener }, '--set')
 }
 
 async function fill(
