@@ -121,13 +121,24 @@ test('lists and deletes profiles', async () => {
 })
 
 test('a file without an address does not lead from the profile in use to localhost', async () => {
-  const { target, home } = await newUser()
+  const { cli, target, home } = await newUser()
   const commandConfig = join(home, 'empty.properties')
   writeFileSync(commandConfig, '')
   await expect(target({ commandConfig })).rejects.toThrow(
     'the place of the profile test, but names no cluster',
   )
   expect(await target({ commandConfig, brokers: 'other:1' })).toBe('other:1')
+  const notesOf = async (line: string) =>
+    (
+      await cli(
+        `${line} --timeout 1 --command-config`,
+        { env: { LOGGERHEAD_SCHEMA_REGISTRY_URL: 'http://127.0.0.1:1' } },
+        commandConfig,
+      )
+    ).notes.join()
+  expect(await notesOf('topic list')).toContain('names no cluster')
+  expect(await notesOf('schema list')).toContain('127.0.0.1:1')
+  expect(await notesOf('schema list --schema-registry-url http://127.0.0.1:2')).toContain('127.0.0.1:2')
 })
 
 test('no command goes to another cluster after the profile in use was deleted', async () => {

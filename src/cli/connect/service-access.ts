@@ -71,10 +71,12 @@ export class ServiceAccess {
     }
     // Unlike our own variables, that of etcdctl may have been set for another program.
     const isOfEtcdctl = service === KV_STORE && !profile && Boolean(env[service.variable])
-    if (!isInOption && !isOfEtcdctl) return accessWith(await settingsFor(options, terminal))
+    if (!isInOption && !isOfEtcdctl) return accessWith(await settingsFor(options, terminal, service.setting))
     // The note about a profile is printed only if the command then uses it.
     const notes: string[] = []
-    const ofCluster = accessWith(await settingsFor(options, { env, note: line => notes.push(line) }))
+    const ofCluster = accessWith(
+      await settingsFor(options, { env, note: line => notes.push(line) }, service.setting),
+    )
     if (!profile && !ofCluster.settings.hasClusterFromVariable) return ofCluster
     const chosen = await ofCluster.#orWithoutCluster()
     if (chosen === ofCluster) for (const line of notes) noteOnce(terminal, line)

@@ -11,15 +11,12 @@
  */
 import { ensureEntry } from '../../base/collections/maps.ts'
 import { ClientSettings, type ConnectFlags, namesBrokers } from '../connect/client-settings.ts'
-import { CLI_SERVICES } from '../connect/services.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 import { ProfileFolder } from './profile-folder.ts'
 
 /** The setting of a profile that works only where the command line names it. */
 export const PROTECTED = 'loggerhead.protected'
-
-const ADDRESSES = ['bootstrap.servers', ...CLI_SERVICES.map(({ setting }) => setting)]
 
 interface Choice {
   readonly name: string
@@ -58,11 +55,13 @@ function unrivalled(choice: Choice, rival: string | undefined): Choice {
 
 /**
  * Returns the settings of a command. Says so if it uses a profile that its command line does not name, or
- * if a variable takes the place of the profile in use.
+ * if a variable takes the place of the profile in use. `addressSetting` has the address of the command's
+ * service, if that needs no brokers.
  */
 export async function settingsFor(
   options: ConnectFlags,
   terminal: Pick<Terminal, 'env' | 'note'>,
+  addressSetting = 'bootstrap.servers',
 ): Promise<ClientSettings> {
   const { env } = terminal
   const choice = await chooseProfile(options, env)
@@ -70,7 +69,7 @@ export async function settingsFor(
     const option = rivalOption(options)
     const rival = option ?? rivalVariable(env)
     const settings = await ClientSettings.load(options, env)
-    const hasAddress = ADDRESSES.some(setting => settings.get(setting))
+    const hasAddress = settings.namesCluster || settings.get(addressSetting)
     if (!rival || (option && hasAddress)) return settings
     // The command does not need the profiles, so an unreadable folder must not stop it.
     const unused = env.LOGGERHEAD_PROFILE || (await new ProfileFolder(env).current().catch(() => undefined))
