@@ -92,7 +92,8 @@ export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> 
   const { flag } = sources.flags.findLast(({ name }) => name === 'listeners') ?? {}
   const secured =
     (flag === '--port' || flag === '--host') && findSecuredListener({ ...sources, flags: options.set })
-  if (secured && secured.protocol !== findSecuredListener(sources)?.protocol)
+  // The new listener has this name, and so keeps all that the settings say about it.
+  if (secured && secured.name !== 'PLAINTEXT')
     throw new UsageError(
       `${secured.text}, but ${flag} replaces the listeners by one without it: change the address in that setting instead`,
     )

@@ -111,9 +111,9 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const { protocol, settings: security } = securityOf(options, issued)
   const own = { ...options.extraConfig, ...settingTextsOf(options.config ?? {}) }
   const secured = findSecuredListener({ flags: flagsOf(own) })
-  if (secured && secured.protocol !== protocol)
+  if (secured)
     throw new TypeError(
-      `${secured.text}, but a cluster chooses its listeners itself: use the options users and tls`,
+      `${secured.text}, but a cluster chooses its listeners itself: leave the setting out. The options users and tls secure them`,
     )
   const replicas = Math.min(3, nodeIds.length)
   const advertised = allPorts().flatMap(({ advertisedSetting }) => advertisedSetting ?? [])

@@ -207,6 +207,8 @@ describe('a cluster', () => {
     await expect(createCluster({ config: { listeners: 'SASL_PLAINTEXT://:9092' } })).rejects.toThrow(
       'asks for SASL_PLAINTEXT, but a cluster chooses its listeners itself',
     )
+    const config = { listeners: 'SSL://:9092,SASL_SSL://:9093' }
+    await expect(createCluster({ tls: true, config })).rejects.toThrow('chooses its listeners itself')
   })
 
   test('refuses what it does not know', async () => {

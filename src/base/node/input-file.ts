@@ -16,5 +16,5 @@ export async function readInputFile(path: string): Promise<Buffer> {
 
 /** Returns whether a path names an open file of this process, and so means something else in any other. */
 export function isDescriptorPath(path: string): boolean {
-  return /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/)/.test(resolve(path))
+  return /^\/(?:dev\/(?:stdin$|fd\/)|proc\/)/.test(resolve(path))
 }
