@@ -14,7 +14,7 @@ import type { SettingsTable } from './broker-settings.ts'
 import { isComposeVariable, isForeignVariable, variableOf } from './environment.ts'
 import { REMOVED_SETTINGS, RENAMED_SETTINGS } from './former-settings.ts'
 import { findMeantSetting } from './listener-settings.ts'
-import type { WrittenSetting } from './setting.ts'
+import { splitCommaList, type WrittenSetting } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
 
 const OWN = 'loggerhead'
@@ -25,6 +25,12 @@ const OWN_SECURITY =
   /^loggerhead\.(?:(?:s3|console|certificates)\.|(?:cluster\.secret|users)$|http\.tls\.|\w+\.enable$)/
 /** Close to `sasl.enabled.mechanisms`, and copied into many compose files, where Kafka ignores it too. */
 const TOLERATED = 'ssl.enabled.mechanisms'
+/**
+ * The settings that limit what a listener accepts. Its users and its key are not among them: many compose
+ * files have those under a split name, which Kafka ignores too.
+ */
+const LIMITS_CLIENTS =
+  /^ssl\.(?:client\.auth|enabled\.protocols|cipher\.suites|principal\.|truststore\.(?:location|certificates))|^sasl\.(?:enabled\.mechanisms|oauthbearer\.(?:expected|jwks\.endpoint\.url))|^connections\.max\.reauth/
 /** The variables with which MinIO also takes its key. */
 const MINIO_KEY = /^MINIO_(?:ROOT_(?!USER$|PASSWORD$)(?:US|PA)|(?:ACCESS|SECRET)_KEY(?:_FILE)?$)/
 
@@ -112,15 +118,10 @@ function findSplitName(
   if (name.startsWith(prefix) || !split(name).startsWith(split(prefix))) return undefined
   const intended = prefix + name.slice(prefix.length)
   const meant = findMeantSetting(intended)
-  // Without its users or its key, a listener admits nobody more. Many compose files have such variables.
-  if (
-    !meant ||
-    meant.ignored ||
-    !KAFKA_SECURITY.test(meant.name) ||
-    /jaas|key|password|\.type$/.test(meant.name)
-  )
-    return undefined
-  return text === (settings.text(intended) ?? settings.text(meant.name)) ? undefined : intended
+  if (!meant || !LIMITS_CLIENTS.test(meant.name)) return undefined
+  const inForce = splitCommaList(settings.text(intended) ?? settings.text(meant.name) ?? '')
+  const isAsStrict = inForce.length > 0 && inForce.every(item => splitCommaList(text).includes(item))
+  return isAsStrict || text.trim() === '' ? undefined : intended
 }
 
 /** Returns whether a name has our prefix, also misspelled, or after the prefix of a listener. */

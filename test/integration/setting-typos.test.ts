@@ -65,6 +65,15 @@ test.each([
 })
 
 test.each([
+  ['SSL_ENDPOINT_IDENTIFICATION_ALGORITHM', ''],
+  ['SSL_PROTOCOL', 'TLSv1.2'],
+  ['SASL_ENABLED_MECHANISMS', 'SCRAM-SHA-512,PLAIN,SCRAM-SHA-256'],
+])('%s=%s under a split name stops nothing, because it keeps no client out', (name, text) => {
+  const listener = { KAFKA_LISTENERS: 'SASL_PLAINTEXT://:9092' }
+  expect(problemsOf({ env: { ...listener, [`KAFKA_LISTENER_NAME_SASL_PLAINTEXT_${name}`]: text } })).toBe('')
+})
+
+test.each([
   ['KAFKA_CONTROLLER_LISTENER_NAME', 'mean KAFKA_CONTROLLER_LISTENER_NAMES'],
   ['LOGGERHEAD_S3_ACCESS_KEY', 'mean LOGGERHEAD_S3_ACCESS_KEY_ID'],
   ['LOGGERHEAD_CLUSTER_SECRETS', 'mean LOGGERHEAD_CLUSTER_SECRET'],
