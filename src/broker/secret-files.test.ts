@@ -175,8 +175,8 @@ describe('a JAAS file', () => {
     expect(usersOf(config, 'A')).toEqual({ alice: 'a' })
   })
 
-  test("may be missing if it is the one that Bitnami's image generates", async () => {
-    const KAFKA_OPTS = '-Djava.security.auth.login.config=/opt/bitnami/kafka/config/kafka_jaas.conf'
+  test.each(['config', 'conf'])("may be missing if Bitnami's image generates it in %s", async folder => {
+    const KAFKA_OPTS = `-Djava.security.auth.login.config=/opt/bitnami/kafka/${folder}/kafka_jaas.conf`
     expect(usersOf(await load({ ...env, KAFKA_OPTS }), 'A')).toEqual({})
     const mounted = { '/bitnami/kafka/config/kafka_jaas.conf': section('KafkaServer', 'user_alice="a"') }
     expect(usersOf(await load({ ...env, KAFKA_OPTS }, mounted), 'A')).toEqual({ alice: 'a' })

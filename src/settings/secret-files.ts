@@ -193,7 +193,8 @@ class SecretFiles {
     const named = properties.get(JAAS_PROPERTY)?.replace(/^=?(?:file:(?:\/\/)?)?/, '')
     // Bitnami's image generates its own file from the variables, unless one is mounted.
     const isBitnami =
-      config.value('loggerhead.container') && named === `${BITNAMI_FOLDERS[1]}/${BITNAMI_JAAS}`
+      config.value('loggerhead.container') &&
+      BITNAMI_FOLDERS.slice(1).some(folder => named === `${folder}/${BITNAMI_JAAS}`)
     const path = named === undefined || isBitnami ? await this.#findBitnamiFile(BITNAMI_JAAS) : named
     if (path === undefined) return
     const origin = named === undefined ? BITNAMI : 'KAFKA_OPTS'
