@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
@@ -37,3 +37,9 @@ test.each(['/dev/stdin', '/dev/fd/3', '/proc/self/fd/0'])(
     await expect(configFrom({ config: [path], set: [] })).rejects.toThrow('exists only for this process')
   },
 )
+
+test('refuses a link to such a file too', async () => {
+  const link = join(await temporaryFolder(), 'server.properties')
+  await symlink('/dev/stdin', link)
+  await expect(configFrom({ config: [link], set: [] })).rejects.toThrow('exists only for this process')
+})

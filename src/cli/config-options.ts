@@ -102,7 +102,7 @@ export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> 
 
 async function readConfigFile(path: string): Promise<ConfigFile> {
   // The processes of --detach and --workers read the files again, and would find an empty one.
-  if (isDescriptorPath(path))
+  if (await isDescriptorPath(path))
     throw new UsageError(`--config ${path} exists only for this process: save it as a file`)
   try {
     return { path, text: (await readWhole(new NodeDisk(), path)).toString('utf8') }

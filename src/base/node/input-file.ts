@@ -3,8 +3,8 @@
  *
  * A pipe can be read only once, so its contents are kept for the life of the process.
  */
-import { readFile, stat } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { readFile, readlink, realpath, stat } from 'node:fs/promises'
+import { basename, dirname, resolve } from 'node:path'
 import { ensureEntry } from '../collections/maps.ts'
 
 const pipes = new Map<string, Promise<Buffer>>()
@@ -15,6 +15,10 @@ export async function readInputFile(path: string): Promise<Buffer> {
 }
 
 /** Returns whether a path names an open file of this process, and so means something else in any other. */
-export function isDescriptorPath(path: string): boolean {
-  return /^\/(?:dev\/(?:stdin$|fd\/)|proc\/)/.test(resolve(path))
+export async function isDescriptorPath(path: string, linksLeft = 40): Promise<boolean> {
+  // `realpath` of the whole path would go through the descriptor, and end at an ordinary file.
+  const folder = await realpath(dirname(path)).catch(() => dirname(path))
+  if (/^\/(?:dev\/(?:stdin$|fd\/)|proc\/)/.test(resolve(folder, basename(path)))) return true
+  const target = linksLeft > 0 && (await readlink(path).catch(() => undefined))
+  return target ? isDescriptorPath(resolve(folder, target), linksLeft - 1) : false
 }

@@ -117,7 +117,7 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   const saved = new Map([['bootstrap.servers', brokers.text]])
   for (const [setting, value] of settings.entries()) {
     const isFile = /^ssl\..*\.location$/.test(setting)
-    if (isFile && isDescriptorPath(value.text))
+    if (isFile && (await isDescriptorPath(value.text)))
       throw new UsageError(`${value.origin}: ${value.text} exists only for this command: save it as a file`)
     if (isFile) await readFileOf(value)
     saved.set(setting, isFile ? resolve(value.text) : value.text)
