@@ -182,6 +182,20 @@ describe('a JAAS file', () => {
     expect(usersOf(await load({ ...env, KAFKA_OPTS }, mounted), 'A')).toEqual({ alice: 'a' })
   })
 
+  test('admits no further user where a variable with a split name was meant to replace it', async () => {
+    const split = {
+      ...env,
+      KAFKA_LISTENERS: 'MY_APPS://:1',
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'MY_APPS:SASL_PLAINTEXT',
+      KAFKA_LISTENER_NAME_MY_APPS_PLAIN_SASL_JAAS_CONFIG: 'PlainLoginModule required user_app="x";',
+    }
+    const loadWith = (users: string) => load(split, { '/etc/jaas.conf': section('KafkaServer', users) })
+    await expect(loadWith('user_admin="a"')).rejects.toThrow(
+      'did you mean KAFKA_LISTENER_NAME_MY__APPS_PLAIN',
+    )
+    expect(usersOf(await loadWith('user_app="x"'), 'MY_APPS')).toEqual({ app: 'x' })
+  })
+
   test('stops the start if it is missing or wrong, but only if a listener has PLAIN', async () => {
     await expect(load(env)).rejects.toThrow('/etc/jaas.conf (KAFKA_OPTS) cannot be read (ENOENT)')
     await expect(load(env, { '/etc/jaas.conf': 'KafkaServer;' })).rejects.toThrow(

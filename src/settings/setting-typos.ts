@@ -13,7 +13,7 @@ import { editDistance, similarNames } from '../base/did-you-mean.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { isComposeVariable, isForeignVariable, variableOf } from './environment.ts'
 import { REMOVED_SETTINGS, RENAMED_SETTINGS } from './former-settings.ts'
-import { findMeantSetting } from './listener-settings.ts'
+import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { splitCommaList, type WrittenSetting } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
 
@@ -25,10 +25,7 @@ const OWN_SECURITY =
   /^loggerhead\.(?:(?:s3|console|certificates)\.|(?:cluster\.secret|users)$|http\.tls\.|\w+\.enable$)/
 /** Close to `sasl.enabled.mechanisms`, and copied into many compose files, where Kafka ignores it too. */
 const TOLERATED = 'ssl.enabled.mechanisms'
-/**
- * The settings that limit what a listener accepts. Its users and its key are not among them: many compose
- * files have those under a split name, which Kafka ignores too.
- */
+/** The settings that limit what a listener accepts, apart from its users. */
 const LIMITS_CLIENTS =
   /^ssl\.(?:client\.auth|enabled\.protocols|cipher\.suites|principal\.|truststore\.(?:location|certificates))|^sasl\.(?:enabled\.mechanisms|oauthbearer\.(?:expected|jwks\.endpoint\.url))|^connections\.max\.reauth/
 /** The variables with which MinIO also takes its key. */
@@ -118,6 +115,12 @@ function findSplitName(
   if (name.startsWith(prefix) || !split(name).startsWith(split(prefix))) return undefined
   const intended = prefix + name.slice(prefix.length)
   const meant = findMeantSetting(intended)
+  if (meant?.name === 'sasl.jaas.config') {
+    const usersIn = (config = ''): string[] => config.match(/\buser_[^\s=]+/g) ?? []
+    const general = namesFor(listener, meant.name, 'PLAIN').flatMap(one => settings.text(one) ?? [])[0]
+    const own = usersIn(text)
+    return own.length > 0 && usersIn(general).some(user => !own.includes(user)) ? intended : undefined
+  }
   if (!meant || !LIMITS_CLIENTS.test(meant.name)) return undefined
   const inForce = splitCommaList(settings.text(intended) ?? settings.text(meant.name) ?? '')
   const isAsStrict = inForce.length > 0 && inForce.every(item => splitCommaList(text).includes(item))
