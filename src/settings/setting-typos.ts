@@ -122,7 +122,9 @@ function findSplitName(
     return own.length > 0 && usersIn(general).some(user => !own.includes(user)) ? intended : undefined
   }
   if (!meant || !LIMITS_CLIENTS.test(meant.name)) return undefined
-  const inForce = splitCommaList(settings.text(intended) ?? settings.text(meant.name) ?? '')
+  // A listener with SASL_SSL ignores the general setting for certificates.
+  const fallback = meant.name === 'ssl.client.auth' ? 'none' : settings.text(meant.name)
+  const inForce = splitCommaList(settings.text(intended) ?? fallback ?? '')
   const isAsStrict = inForce.length > 0 && inForce.every(item => splitCommaList(text).includes(item))
   return isAsStrict || text.trim() === '' ? undefined : intended
 }

@@ -73,6 +73,15 @@ test.each([
   expect(problemsOf({ env: { ...listener, [`KAFKA_LISTENER_NAME_SASL_PLAINTEXT_${name}`]: text } })).toBe('')
 })
 
+test('the general ssl.client.auth does not excuse a split name, because SASL_SSL ignores it', () => {
+  const env = {
+    KAFKA_LISTENERS: 'SASL_SSL://:9092',
+    KAFKA_SSL_CLIENT_AUTH: 'required',
+    KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH: 'required',
+  }
+  expect(problemsOf({ env })).toContain('did you mean KAFKA_LISTENER_NAME_SASL__SSL_SSL_CLIENT_AUTH?')
+})
+
 test.each([
   ['KAFKA_CONTROLLER_LISTENER_NAME', 'mean KAFKA_CONTROLLER_LISTENER_NAMES'],
   ['LOGGERHEAD_S3_ACCESS_KEY', 'mean LOGGERHEAD_S3_ACCESS_KEY_ID'],
