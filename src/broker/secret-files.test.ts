@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { makeDurableDirectory, parentOf, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
+import { jaasUsers } from '../settings/jaas-users.ts'
 import type { Config } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
-import { jaasUsers } from './authentication/jaas-users.ts'
 
 async function load(env: NodeJS.ProcessEnv, files: Record<string, string> = {}): Promise<Config> {
   const disk = new MemoryDisk()

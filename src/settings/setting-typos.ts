@@ -13,6 +13,7 @@ import { editDistance, similarNames } from '../base/did-you-mean.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { isComposeVariable, isForeignVariable, variableOf } from './environment.ts'
 import { REMOVED_SETTINGS, RENAMED_SETTINGS } from './former-settings.ts'
+import { jaasUsers } from './jaas-users.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { splitCommaList, type WrittenSetting } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
@@ -116,10 +117,10 @@ function findSplitName(
   const intended = prefix + name.slice(prefix.length)
   const meant = findMeantSetting(intended)
   if (meant?.name === 'sasl.jaas.config') {
-    const usersIn = (config = ''): string[] => config.match(/\buser_[^\s=]+/g) ?? []
     const general = namesFor(listener, meant.name, 'PLAIN').flatMap(one => settings.text(one) ?? [])[0]
-    const own = usersIn(text)
-    return own.length > 0 && usersIn(general).some(user => !own.includes(user)) ? intended : undefined
+    const own = jaasUsers(text)
+    const admitted = [...jaasUsers(general ?? '').keys()]
+    return own.size > 0 && admitted.some(user => !own.has(user)) ? intended : undefined
   }
   if (!meant || !LIMITS_CLIENTS.test(meant.name)) return undefined
   // A listener with SASL_SSL ignores the general setting for certificates.

@@ -27,9 +27,9 @@ import {
   PasswordAuthenticator,
 } from '../../security/password-authenticator.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
+import { jaasUsers } from '../../settings/jaas-users.ts'
 import { hasSasl } from '../../settings/listeners.ts'
 import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from './admission.ts'
-import { jaasUsers } from './jaas-users.ts'
 
 export interface UsersOptions extends LoginSettings {
   readonly credentials: Credentials
