@@ -77,7 +77,6 @@ const BUFFER_BYTES = 16 << 20
 /** The approximate size of a record without key, value and headers: length, attributes, deltas and counts. */
 const RECORD_OVERHEAD_BYTES = 24
 const EPOCH_MAX = 0x7fff
-/** The errors that one record, or the size of a batch, may cause. */
 const RECORD_ERRORS: ReadonlySet<string> = new Set<ErrorName>([
   'INVALID_RECORD',
   'INVALID_TIMESTAMP',
@@ -105,6 +104,8 @@ interface Queue {
   isSending: boolean
   identity?: ProducerIdentity | undefined
   nextSequence: number
+  /** The time of the last acknowledgement. */
+  movedMs: number
 }
 
 interface Batch {
@@ -148,7 +149,9 @@ export class Producer {
    */
   async send(topic: string, record: OutgoingRecord): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
-    this.#enqueue(topic, this.#choose(topic, record), { records: [record], bytes: sizeOf(record) })
+    const partition = choosePartition(topic, this.#countOf(topic), record, this.#turn)
+    if (record.key === null && record.partition === undefined) this.#turn++
+    this.#enqueue(topic, partition, { records: [record], bytes: sizeOf(record) })
     const most = this.#options.bufferBytes ?? BUFFER_BYTES
     await this.#until(() => this.#bufferedBytes < most)
   }
@@ -186,16 +189,6 @@ export class Producer {
     this.#client.clock.soon(() => void this.#drain(queue))
   }
 
-  #choose(topic: string, { key, partition }: OutgoingRecord): number {
-    const count = this.#countOf(topic)
-    if (partition !== undefined) {
-      if (partition < count) return partition
-      const reason = `topic ${topic} has ${count} partitions, so there is none with number ${partition}`
-      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
-    }
-    return key === null ? this.#turn++ % count : partitionOfKey(key, count)
-  }
-
   #countOf(topic: string): number {
     const known = this.#topics.get(topic)
     if (known) return known.partitions
@@ -209,7 +202,7 @@ export class Producer {
     const key = topicPartitionKey({ topic, partition })
     let queue = this.#queues.get(key)
     if (!queue) {
-      queue = { topic, partition, waiting: new Fifo(), isSending: false, nextSequence: 0 }
+      queue = { topic, partition, waiting: new Fifo(), isSending: false, nextSequence: 0, movedMs: 0 }
       this.#queues.set(key, queue)
     }
     return queue
@@ -237,12 +230,13 @@ export class Producer {
     let bytes = 0
     const taken: Entry[] = []
     const nowMs = this.#client.clock.mono()
+    const isStalled = nowMs - queue.movedMs > this.#client.timeoutMs
     for (let next = queue.waiting.peek(); next; next = queue.waiting.peek()) {
       if (taken.length > 0 && (bytes + next.bytes > most || next.leaderEpoch !== taken[0]!.leaderEpoch)) break
       bytes += next.bytes
       queue.waiting.shift()
       // Otherwise a long queue would wait for a lost partition once for each of its batches.
-      if (next.caller && next.caller.deadlineMs < nowMs)
+      if (next.caller && next.caller.deadlineMs < nowMs && isStalled)
         next.caller.reject(new KafkaError('REQUEST_TIMED_OUT', `${queue.topic} takes records too slowly`))
       else taken.push(next)
     }
@@ -255,6 +249,7 @@ export class Producer {
   async #write(queue: Queue, entries: readonly Entry[]): Promise<void> {
     try {
       let offset = await this.#deliver(await this.#build(queue, entries))
+      queue.movedMs = this.#client.clock.mono()
       for (const { caller, records } of entries) {
         caller?.resolve(offset)
         if (offset >= 0) offset += records.length
@@ -262,7 +257,7 @@ export class Producer {
     } catch (error) {
       if (!entries[0]!.caller) throw error
       this.#beginEpoch(queue)
-      if (entries.length > 1 && error instanceof KafkaError && RECORD_ERRORS.has(error.error)) {
+      if (entries.length > 1 && isRecordError(error)) {
         await this.#write(queue, entries.slice(0, entries.length >> 1))
         await this.#write(queue, entries.slice(entries.length >> 1))
       } else for (const { caller } of entries) caller?.reject(error)
@@ -399,6 +394,20 @@ export class Producer {
     this.#waiters = []
     for (const wake of waiters) wake()
   }
+}
+
+/** Returns whether a broker has refused a batch because of one of its records, or because of its size. */
+export function isRecordError(error: unknown): boolean {
+  return error instanceof KafkaError && RECORD_ERRORS.has(error.error)
+}
+
+/** Returns a record's partition, in a topic that has `count` of them. `turn` decides if it has no key. */
+export function choosePartition(topic: string, count: number, record: OutgoingRecord, turn: number): number {
+  const { key, partition } = record
+  if (partition === undefined && count > 0) return key === null ? turn % count : partitionOfKey(key, count)
+  if (partition !== undefined && partition < count) return partition
+  const reason = `topic ${topic} has ${count} partitions, so there is none with number ${partition ?? 0}`
+  throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
 }
 
 /**
