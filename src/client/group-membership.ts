@@ -30,8 +30,20 @@ export interface GroupMembershipOptions {
   topics: readonly string[]
   assignor?: AssignorName
   sessionTimeoutMs?: number
+  /** The session timeout to use if the broker refuses the first one. */
+  fallbackSessionTimeoutMs?: number
   rebalanceTimeoutMs?: number
   rebalancing?: () => void
+}
+
+/**
+ * The timeouts of a member that others should soon replace if it dies: the shortest session that Kafka allows
+ * by default, or else the usual one of its clients.
+ */
+export const SHORT_SESSION = {
+  sessionTimeoutMs: 6_000,
+  fallbackSessionTimeoutMs: 45_000,
+  rebalanceTimeoutMs: 6_000,
 }
 
 const SESSION_TIMEOUT_MS = 10_000
@@ -58,7 +70,8 @@ const lost = new Set(['UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION', 'FENCED_INSTANC
 export class GroupMembership {
   readonly #client: KafkaClient
   readonly #options: GroupMembershipOptions
-  readonly #sessionTimeoutMs: number
+  #sessionTimeoutMs: number
+  #leaderId: string | undefined
   #memberId = ''
   #generationId = -1
   #heartbeat: Timer | undefined
@@ -77,6 +90,7 @@ export class GroupMembership {
         const joined = await this.#askToJoin()
         this.#memberId = joined.memberId
         this.#generationId = joined.generationId
+        this.#leaderId = joined.leader
         const assigned = await this.#sync(joined)
         this.#beatLater()
         return assigned
@@ -84,6 +98,11 @@ export class GroupMembership {
         this.#resetOrThrow(error)
       }
     }
+  }
+
+  /** Whether this member led the group when it last joined. */
+  get isLeader(): boolean {
+    return this.#leaderId === this.#memberId
   }
 
   /** The member id and the generation with which this member commits offsets. */
@@ -100,15 +119,18 @@ export class GroupMembership {
     await commitOffsets(this.#client, this.#options.group, offsets, this.committer)
   }
 
-  /** Leaves the group, so that the other members need not wait until this member's session expires. */
-  async leave(): Promise<void> {
+  /**
+   * Leaves the group, so that the other members need not wait until this member's session expires. During a
+   * `join`, this needs another client, because the request to join occupies the connection.
+   */
+  async leave(client = this.#client): Promise<void> {
     this.#stopHeartbeats()
     if (this.#memberId === '') return
     const { group } = this.#options
     const memberId = this.#memberId
     this.#memberId = ''
     const body = { groupId: group, memberId, members: [{ memberId }] }
-    await this.#client.askCoordinator(group, LeaveGroup, body, ({ errorCode, members }) => {
+    await client.askCoordinator(group, LeaveGroup, body, ({ errorCode, members }) => {
       const error = errorOf(errorCode || (members[0]?.errorCode ?? 0))
       return error && lost.has(error.error) ? undefined : error
     })
@@ -176,8 +198,11 @@ export class GroupMembership {
   #resetOrThrow(error: unknown): void {
     if (!(error instanceof KafkaError)) throw error
     if (error.error === 'MEMBER_ID_REQUIRED' || error.error === 'REBALANCE_IN_PROGRESS') return
-    if (!lost.has(error.error)) throw error
-    this.#forget()
+    const { fallbackSessionTimeoutMs = this.#sessionTimeoutMs } = this.#options
+    if (lost.has(error.error)) this.#forget()
+    else if (error.error === 'INVALID_SESSION_TIMEOUT' && fallbackSessionTimeoutMs !== this.#sessionTimeoutMs)
+      this.#sessionTimeoutMs = fallbackSessionTimeoutMs
+    else throw error
   }
 
   #forget(): void {

@@ -91,6 +91,17 @@ export class KafkaClient {
     this.decompressor = options.decompressor
   }
 
+  /**
+   * Returns a client for the same cluster with connections of its own, for work whose requests wait at the
+   * broker. The caller must close it.
+   */
+  clone(): KafkaClient {
+    const bootstrap = [...this.view.brokers.values(), ...this.#options.bootstrap]
+    const clone = new KafkaClient({ ...this.#options, bootstrap, login: this.#login })
+    clone.#hasConnected = this.#hasConnected
+    return clone
+  }
+
   /** Returns a connection to any broker. */
   async toAny(): Promise<BrokerConnection> {
     for (const connecting of this.#connections.values()) {

@@ -4,9 +4,12 @@
  * The letters stay where they are. A bookmark says which of them were sent: the start offsets of the share
  * group `GROUP.redrive`, which never expire, unlike committed offsets. It moves only after the new records
  * are stored. So a second run sends only newer letters, and a crash can repeat a record but not lose one.
+ * Runs take turns, through the lock `GROUP.redrive.lock`. A transaction would not do: by default, a share
+ * group also gets the records of an aborted one.
  */
 import { ensureEntry } from '../../../base/collections/maps.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
+import { acquireGroupLock, type GroupLock } from '../../../client/group-lock.ts'
 import { listGroups, offsetsOfGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
@@ -45,11 +48,28 @@ export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: strin
   if (!setting?.value)
     throw new InputError(`group ${group} has no dead-letter topic: ${LETTER_TOPIC} is not set`)
   if (options.to === setting.value) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
+  if (options.dry) return sendLetters(run, group, setting.value)
+  const waiting = () => terminal.note(`waiting for another redrive of ${group} to end`)
+  const lock = await acquireGroupLock(client, `${group}.redrive.lock`, waiting)
+  try {
+    await sendLetters(run, group, setting.value, lock)
+  } finally {
+    await lock.release()
+  }
+}
+
+async function sendLetters(
+  run: ClusterRun<RedriveOptions>,
+  group: string,
+  letterTopic: string,
+  lock?: GroupLock,
+) {
+  const { client, terminal, options } = run
   const bookmark = `${group}.redrive`
   const sent = new Map(
     (await fetchShareOffsets(client, bookmark)).map(one => [topicPartitionKey(one), one.offset]),
   )
-  const bounds = await readBounds(client, await requirePartitions(client, [setting.value]))
+  const bounds = await readBounds(client, await requirePartitions(client, [letterTopic]))
   // The end is fixed now. Otherwise records that fail again would go round for ever.
   const positions = bounds.map(({ start, end, ...partition }) => ({
     ...partition,
@@ -61,13 +81,14 @@ export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: strin
   const topics = new Set((await fetchShareOffsets(client, group)).map(({ topic }) => topic))
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
   for await (const batch of new PartitionFetcher(client, positions).batches()) {
+    lock?.requireHeld()
     await redrive.send(batch)
     const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
     const offset = Math.min(batch.nextOffset, endOffset)
     if (!options.dry) await alterShareOffsets(client, bookmark, [{ ...batch, offset }])
   }
   const counts = [...redrive.counts.values()]
-  if (counts.length === 0) terminal.note(`${setting.value} has no new dead letters of ${group}`)
+  if (counts.length === 0) terminal.note(`${letterTopic} has no new dead letters of ${group}`)
   await printResult(run, counts, () =>
     tableLines(
       ['TOPIC', options.dry ? 'WOULD SEND' : 'SENT', 'SKIPPED'],

@@ -107,6 +107,17 @@ test('redrive sends each dead letter back once, from the record in its topic', a
   expect(await sentAgain()).toEqual(['a', 'b', 'c'])
 })
 
+test('redrives that run at the same time send each dead letter once', async () => {
+  const { broker, json, reject, sentAgain } = await start()
+  await reject(3)
+  using _slow = broker.faults.delay('Produce', 1_500)
+  const results = await Promise.all([1, 2, 3].map(() => json('group redrive mailer')))
+  expect([results.flat(), await sentAgain()]).toEqual([
+    [{ topic: 'mails', sent: 3, skipped: 0 }],
+    ['a', 'b', 'c'],
+  ])
+})
+
 test('redrive takes the copy of a record that is gone', async () => {
   const { broker, lines, reject } = await start('errors.deadletterqueue.copy.record.enable=true')
   await reject(1)
