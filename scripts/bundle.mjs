@@ -85,6 +85,8 @@ const store = join(root, 'src', 'store.ts')
  * one the Kafka client. So a worker loads neither the store nor the broker, and these do not load the client.
  */
 const queue = join(root, 'src', 'queue.ts')
+/** These modules stay in the entry point. In the client's file, they would make each command load croner. */
+const queueFolder = join(root, 'src', 'client', 'queue')
 
 /** The modules of `createBroker` and `createCluster`. One file contains both, because they share most code. */
 const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
@@ -302,7 +304,7 @@ function bundlePackage({ output, ...inputs }) {
             debugName: 'Kafka client',
             name(id, graph) {
               ofQueue ??= reachable([queue], graph)
-              return ofQueue.has(id) && id !== queue ? 'client' : null
+              return ofQueue.has(id) && id !== queue && !id.startsWith(queueFolder) ? 'client' : null
             },
           },
           {

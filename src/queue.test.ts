@@ -63,6 +63,145 @@ test('a queue can be used after the broker has refused a job', async () => {
   await expect(mails.add({ value: 'c' })).rejects.toThrow('the queue mails is closed')
 })
 
+test('a job that the broker refuses fails only its own call', async () => {
+  await using broker = await createBroker({
+    topics: [{ name: 'mails', config: { 'max.message.bytes': 1_000 } }],
+  })
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  for (const timing of [{}, { delayMs: 60_000 }]) {
+    const values = ['a', 'x'.repeat(2_000), 'b', 'c'.repeat(500), 'd'.repeat(500)]
+    const results = await Promise.allSettled(values.map(value => mails.add({ value, ...timing })))
+    expect(results.map(({ status }) => status === 'fulfilled')).toEqual([true, false, true, true, true])
+  }
+  expect([(await broker.records('mails')).length, (await mails.scheduled()).length]).toEqual([4, 4])
+})
+
+test.each([[['mails']], [[]]])('a queue survives a reset of a broker with the topics %j', async topics => {
+  await using broker = await createBroker({ topics })
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails', timeoutMs: 60_000 })
+  for (const keepClients of [false, false, true, false]) {
+    await Promise.all([mails.add({ value: 'now' }), mails.add({ value: 'later', delayMs: 60_000 })])
+    expect([await mails.promoteAll(), await broker.records('mails')]).toMatchObject([
+      1,
+      [{ value: 'now' }, { value: 'later' }],
+    ])
+    await mails.add({ value: 'forgotten', delayMs: 60_000 })
+    await broker.reset({ keepClients })
+    expect(await mails.scheduled()).toEqual([])
+  }
+})
+
+test('scheduled jobs are listed by time, and promoted up to a time with all their parts', async () => {
+  await using broker = await createBroker({ topics: [{ name: 'mails', partitions: 3 }] })
+  const brokers = [broker.address]
+  await using mails = await openQueue({ brokers, topic: 'mails' })
+  expect([await mails.scheduled(), await mails.promoteAll(), broker.topics().length]).toEqual([[], 0, 1])
+  const yearly = { id: 'greeting', cron: '0 0 0 1 1 * 2100-2200', timeZone: 'Asia/Tokyo' }
+  expect(await mails.add(yearly)).toEqual({ id: 'greeting', at: Date.parse('2099-12-31T15:00Z') })
+  const parts = { key: 'ada', value: '', headers: { a: ['1', '2'] }, partition: 2 }
+  const soon = await mails.add({ ...parts, delayMs: 60_000 })
+  const content = {
+    key: Buffer.from('ada'),
+    value: Buffer.of(),
+    headers: { a: [Buffer.from('1'), Buffer.from('2')] },
+  }
+  expect(await mails.scheduled()).toMatchObject([
+    { ...soon, ...content },
+    { ...yearly, value: null },
+  ])
+  for (const filter of [{ limit: 1 }, { id: soon.id }, { until: new Date(soon.at) }])
+    expect(await mails.scheduled(filter)).toMatchObject([soon])
+
+  expect(await mails.promoteAll({ until: soon.at })).toBe(1)
+  const jobs: Job[] = []
+  await using _worker = await work({ brokers, ...group }, job => jobs.push(job))
+  await broker.waitForNoLag('mailer')
+  expect(jobs).toMatchObject([{ ...content, partition: 2, schedule: soon }])
+  expect(Object.keys(jobs[0]!.headers)).toEqual(['a'])
+  expect(await mails.promote('greeting')).toBe(true)
+  expect(await mails.scheduled()).toMatchObject([{ at: Date.parse('2100-12-31T15:00Z') }])
+})
+
+test('add refuses a timing that is impossible or ambiguous, and stores nothing', async () => {
+  await using broker = await createBroker()
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  const cases: [object, string][] = [
+    [{ id: 'a', cron: '0 0 30 2 *' }, 'must be a pattern that matches a time in the future'],
+    [{ id: 'a', cron: '61 * * * *' }, 'Invalid value for minute: 61'],
+    [{ id: 'a', cron: '2100-01-01T00:00:00' }, 'but must be a cron pattern'],
+    [{ id: 'a', cron: '@daily', timeZone: 'Mars/Base' }, 'timeZone is "Mars/Base", but must be an IANA'],
+    [{ id: 'a', cron: '@daily', timeZone: '' }, 'timeZone is ""'],
+    [{ cron: '@daily' }, 'cron requires an id'],
+    [{ at: 1, timeZone: 'UTC' }, 'timeZone requires cron'],
+    [{ at: 1, delayMs: 1 }, 'a job has delayMs and at'],
+    [{ at: new Date('tomorrow') }, 'must be a valid Date'],
+    [{ at: '2100-01-01' }, 'must be a valid Date'],
+    [{ at: null }, 'at is null'],
+    [{ delayMs: -1 }, 'delayMs is -1'],
+    [{ delayMs: Number.POSITIVE_INFINITY }, 'delayMs is Infinity'],
+    [{ delay: 5 }, 'did you mean delayMs?'],
+    [{ id: 'a' }, 'id requires delayMs, at or cron'],
+    [{ id: '', delayMs: 1 }, 'id is ""'],
+    [{ delayMs: 1, timestamp: 1 }, 'gets its timestamp when it is due'],
+    [{ delayMs: 1, partition: 7 }, 'there is none with number 7'],
+  ]
+  for (const [timing, message] of cases) await expect(mails.add(timing)).rejects.toThrow(message)
+  expect([broker.topics().length, await broker.records('mails')]).toEqual([1, []])
+})
+
+test.each([
+  [{ partitions: 4 }, 'config set topic mails.schedules cleanup.policy=compact'],
+  [{ config: { 'cleanup.policy': 'compact' } }, 'topic add-partitions mails.schedules --num 3'],
+])('add refuses a schedule topic with %j, and names a remedy that works', async (topic, remedy) => {
+  await using broker = await createBroker({ topics: [{ name: 'mails.schedules', ...topic }] })
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  await expect(mails.add({ delayMs: 1 })).rejects.toThrow(remedy)
+  await runCommand([...remedy.split(' '), '-b', broker.address])
+  await mails.add({ delayMs: 1 })
+})
+
+test('scheduled jobs need the rights that the guide lists, and a worker says which one it lacks', {
+  tags: ['system'],
+}, async () => {
+  const config = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:admin',
+  }
+  const users = { admin: 'secret', app: 'secret', mailer: 'secret' }
+  await using broker = await createBroker({ topics: ['mails'], users, config })
+  const allow = async (user: string, rule: string) => {
+    const line = `acl create --allow-principal User:${user} --operation ${rule} --user admin -b ${broker.address}`
+    const { code, notes } = await runCommand(line.split(' '), { env: { LOGGERHEAD_PASSWORD: 'secret' } })
+    expect(code, notes.join()).toBe(0)
+  }
+  const as = (username: string) =>
+    ({ brokers: [broker.address], sasl: { mechanism: 'PLAIN', username, password: 'secret' } }) as const
+  await allow('app', 'write --topic mails')
+  await using mails = await openQueue({ ...as('app'), topic: 'mails' })
+  await expect(mails.add({ delayMs: 0 })).rejects.toThrow('access to mails.schedules is denied')
+  await allow('app', 'create,write --topic mails.schedules')
+  await mails.add({ value: 'due', delayMs: 0 })
+
+  const [errors, values]: [string[], string[]] = [[], []]
+  const options = { ...as('mailer'), ...group, onError: (error: Error) => errors.push(error.message) }
+  const expectError = async (text: string) => {
+    await using _worker = await work(options, job => values.push(String(job.value)))
+    await expect.poll(() => errors).toContainEqual(expect.stringContaining(text))
+  }
+  await allow('mailer', 'read,alter-configs --group mailer')
+  await allow('mailer', 'read --topic mails')
+  await expectError('access to mails.schedules is denied. Allow it, or set schedules: false')
+  await allow('mailer', 'read,write --topic mails.schedules')
+  await expectError('READ on the group mails.schedules')
+  await allow('mailer', 'read --group mails.schedules')
+  await expectError('WRITE on the transactional ids that begin with mails.schedules-')
+  await allow('mailer', 'write --transactional-id mails.schedules- --resource-pattern-type prefixed')
+  await expectError('access to mails is denied')
+  await allow('mailer', 'write --topic mails')
+  await using _worker = await work(options, job => values.push(String(job.value)))
+  await expect.poll(() => values).toEqual(['due'])
+})
+
 test('a worker does not start without its topic, its group or its broker', async () => {
   const broker = await createBroker({ topics: ['mails'], config: { 'auto.create.topics.enable': false } })
   const options = { brokers: [broker.address], ...group, timeoutMs: 200 }
@@ -94,6 +233,7 @@ test('from needs the right to alter the group only if it changes the setting', a
     brokers: [broker.address],
     ...group,
     sasl: { mechanism: 'PLAIN', username: 'app', password: 'b' },
+    schedules: false,
   } as const
   await admin('acl create --allow-principal User:app --operation describe --topic mails')
   await expect(work(options, () => {})).rejects.toThrow(/share.auto.offset.reset=earliest .* ALTER_CONFIGS/)

@@ -15,8 +15,11 @@ import { toPlainNumber } from './protocol/setting-units.ts'
 
 export type { Bytes } from './base/arguments.ts'
 export type { ConnectOptions, SaslPassword, SaslToken, TlsOptions } from './client/queue/connect-options.ts'
-export { type Job, JobError, type JobErrorCode } from './client/queue/job.ts'
-export type { AddedJob, Queue } from './client/queue/job-queue.ts'
+export { type Job, JobError, type JobErrorCode, type ScheduledRun } from './client/queue/job.ts'
+export type { Queue, ScheduleFilter } from './client/queue/job-queue.ts'
+export type { AddedJob } from './client/queue/job-sender.ts'
+export type { ScheduledJob } from './client/queue/schedules/scheduled-jobs.ts'
+export type { DelayedTiming, FixedTiming, RepeatingTiming, Timing } from './client/queue/schedules/timing.ts'
 export type { Handler, Worker, WorkerOptions } from './client/queue/worker.ts'
 export type { NewRecord } from './protocol/new-record.ts'
 
@@ -32,6 +35,7 @@ const WORKER_OPTIONS = [
   'concurrency',
   'from',
   'config',
+  'schedules',
   'jobTimeoutMs',
   'closeTimeoutMs',
   'onError',

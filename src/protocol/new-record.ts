@@ -32,12 +32,12 @@ export interface EncodedRecord {
   readonly partition: number | undefined
 }
 
-const FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
+export const RECORD_FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
 
 /** Throws a `TypeError` if a part of the record would be lost. */
 export function encodeRecord(record: NewRecord): EncodedRecord {
   if (!isObject(record)) rejectArgument('a record', record, "an object such as { value: 'tea' }")
-  requireOptions(record, FIELDS, 'a record')
+  requireOptions(record, RECORD_FIELDS, 'a record')
   const { key, value, headers = {}, timestamp, partition } = record
   const encodedHeaders = Object.entries(headers).map(([name, values]) => [
     name,

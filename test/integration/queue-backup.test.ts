@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { backUp } from '../../src/backup/backup.ts'
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
-import { work } from '../../src/queue.ts'
+import { openQueue, work } from '../../src/queue.ts'
 import { QueueMember, testClientFor } from '../support/clients/heartbeat-member.ts'
 import { startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
 
@@ -39,4 +39,29 @@ test('a restored queue delivers what was unfinished, and goes on after the jump 
   )
   expect(await restored.waitForNoLag('mailer')).toMatchObject({ partitions: [{ startOffset: offset + 1 }] })
   expect(jobs).toEqual(['released 2', 'locked 1', 'new 1', 'later 1'])
+})
+
+test('a restored broker has the scheduled jobs, and a cancellation after the restore counts', {
+  tags: 'system',
+}, async () => {
+  const [dataDir, to] = [await temporaryFolder(), await temporaryFolder()]
+  const { broker } = await startLiveBroker({ dataDir, topics: ['mails'], config })
+  await using before = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  for (const id of ['done', 'waiting', 'cancelled']) await before.add({ id, value: id, delayMs: 3_600_000 })
+  await before.add({ value: 'due', delayMs: 0 })
+  await before.promote('done')
+  const world = { disk: new NodeDisk(), clock: new NodeClock({ keepsAlive: true }) }
+  await backUp({ ...world, from: [dataDir], to, onBytes() {}, onCheck() {} })
+
+  const { broker: restored } = await startLiveBroker({ dataDir: to, config })
+  const brokers = [restored.address]
+  await using after = await openQueue({ brokers, topic: 'mails' })
+  await after.cancel('cancelled')
+  const jobs: string[] = []
+  await using _worker = await work({ brokers, group: 'mailer', topics: ['mails'], from: 'start' }, job =>
+    jobs.push(String(job.value)),
+  )
+  await expect.poll(() => jobs).toEqual(['done', 'due'])
+  expect(await after.promoteAll()).toBe(1)
+  await expect.poll(() => jobs).toEqual(['done', 'due', 'waiting'])
 })

@@ -11,9 +11,10 @@ import { nextTurn } from '../../src/base/clock.ts'
 import { TelemetrySeries } from '../../src/broker/telemetry/telemetry-series.ts'
 import { EndTxn } from '../../src/protocol/messages/end-txn.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
+import { openQueue, work } from '../../src/queue.ts'
 import { UnsyncedWrites } from '../../src/storage/log/unsynced-writes.ts'
 import { ManualClock } from '../support/fakes/manual-clock.ts'
-import { createTopic, startLiveBroker } from '../support/fixtures/live-broker.ts'
+import { createTopic, startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
 
 setFlagsFromString('--expose-gc')
 const collect: () => void = runInNewContext('gc')
@@ -71,4 +72,21 @@ test('a coordinator keeps only a few of the long transactional ids that clients 
     }
   })
   expect(bytes).toBeLessThan(5 << 20)
+})
+
+test('a worker keeps no values of scheduled jobs', async () => {
+  const { broker } = await startLiveBroker({ dataDir: await temporaryFolder() })
+  const brokers = [broker.address]
+  await using queue = await openQueue({ brokers, topic: 'mails' })
+  const value = Buffer.alloc(50_000)
+  await Promise.all(Array.from({ length: 2_000 }, () => queue.add({ value, delayMs: 3_600_000 })))
+  // One job that is due in each partition shows that the worker has read them all.
+  const due = await Promise.all(Array.from('abcdefgh', id => queue.add({ id, delayMs: 0 })))
+  await using stack = new AsyncDisposableStack()
+  const bytes = await retainedBy('arrayBuffers', async () => {
+    let left = due.length
+    stack.use(await work({ brokers, group: 'mailer', topics: ['mails'], from: 'start' }, () => left--))
+    await expect.poll(() => left).toBe(0)
+  })
+  expect(bytes).toBeLessThan(20e6)
 })

@@ -1,32 +1,64 @@
-/**
- * Adds jobs to a topic, with an idempotent producer and acks=all. Each call gets its own result.
- *
- * A `Producer` stops at its first lasting error, and never looks for new partitions. A program keeps its
- * queue for months. So the queue replaces its producer after an error, and every few minutes. The new one
- * begins when the old one has ended, so the jobs of a partition stay in order.
- */
-import { isObject, requireInteger } from '../../base/arguments.ts'
-import { encodeRecord, listHeaders, type NewRecord } from '../../protocol/new-record.ts'
+/** The queue that `openQueue` returns. It checks arguments, and writes to the topic or its schedules. */
+import { isObject, rejectArgument, requireInteger, requireOptions } from '../../base/arguments.ts'
+import { encodeRecord, listHeaders, type NewRecord, RECORD_FIELDS } from '../../protocol/new-record.ts'
+import { newUuid } from '../../protocol/uuid.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { type DeliveredBatch, type OutgoingRecord, Producer } from '../producer.ts'
+import { choosePartition, type OutgoingRecord } from '../producer.ts'
 import { requireNamedTopic } from '../share/share-start.ts'
+import type { ScheduledRun } from './job.ts'
+import { type AddedJob, JobSender } from './job-sender.ts'
+import { cancelRecord, jobRecord, newVersion } from './schedules/schedule-record.ts'
+import { ensureScheduleTopic, schedulePartitionOf, scheduleTopicOf } from './schedules/schedule-topic.ts'
+import {
+  type JobSelection,
+  listScheduledJobs,
+  promoteScheduledJobs,
+  type ScheduledJob,
+} from './schedules/scheduled-jobs.ts'
+import {
+  dueTimeOf,
+  requireId,
+  requireTime,
+  TIMING_OPTIONS,
+  type Timing,
+  type TimingOptions,
+} from './schedules/timing.ts'
 
-/** The place of a job in its topic. */
-export interface AddedJob {
-  readonly partition: number
-  /** The offset, or −1 if the broker had stored the record already and no longer knows where. */
-  readonly offset: number
+/** Chooses scheduled jobs. By default, all are chosen. */
+export interface ScheduleFilter {
+  /** Only the job with this id. */
+  id?: string
+  /** Only the jobs that are due up to this time: a `Date`, or milliseconds since 1970. */
+  until?: Date | number
+  /** Only this many jobs, those that are due first. */
+  limit?: number
 }
 
 /** A topic to which a program adds jobs. */
 export interface Queue extends AsyncDisposable {
   /**
+   * Adds a job for a later time, or one that repeats. Resolves with its id and its time when the broker has
+   * stored it in the topic `TOPIC.schedules`, which the first call creates. A worker moves it into the queue
+   * when it is due. A job replaces the scheduled job that has the same id.
+   *
+   * Rejects with a `TypeError` if the time, the pattern or the time zone is invalid.
+   *
+   * @example
+   * ```ts
+   * import { openQueue } from 'loggerhead/queue'
+   *
+   * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * const { id } = await mails.add({ value: { to: 'ada@example.com' }, delayMs: 60_000 })
+   * await mails.add({ id: 'digest', value: 'weekly', cron: '0 9 * * MON', timeZone: 'Europe/Berlin' })
+   * ```
+   */
+  add(job: Omit<NewRecord, 'timestamp'> & Timing): Promise<ScheduledRun>
+  /**
    * Adds a job, and resolves when the broker has stored it. Jobs that are added together share a request, so
    * add many with `Promise.all`.
    *
-   * Rejects with a `TypeError` if the record is invalid. If the broker refuses a batch, or does not answer
-   * within `timeoutMs`, all jobs that are under way are rejected, and some may have been stored. The queue
-   * can still be used.
+   * Rejects with a `TypeError` if the record is invalid. If the broker refuses a job, only its call is
+   * rejected. If the broker does not answer within `timeoutMs`, the job may have been stored.
    *
    * @example
    * ```ts
@@ -38,7 +70,59 @@ export interface Queue extends AsyncDisposable {
    */
   add(record: NewRecord): Promise<AddedJob>
   /**
-   * Waits for the jobs that are under way, and closes the connections.
+   * Cancels a delayed or repeating job. If this resolves before the job's time, the job does not run. A job
+   * that is in the queue already stays there, and an unknown id is no error.
+   *
+   * @example
+   * ```ts
+   * import { openQueue } from 'loggerhead/queue'
+   *
+   * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * await mails.cancel('digest')
+   * ```
+   */
+  cancel(id: string): Promise<void>
+  /**
+   * Returns the delayed and repeating jobs, in the order of their times. It reads the schedule topic, so its
+   * cost grows with the number of scheduled jobs.
+   *
+   * @example
+   * ```ts
+   * import { openQueue } from 'loggerhead/queue'
+   *
+   * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * for (const { id, at } of await mails.scheduled({ limit: 10 })) console.log(id, new Date(at))
+   * ```
+   */
+  scheduled(filter?: ScheduleFilter): Promise<ScheduledJob[]>
+  /**
+   * Moves a scheduled job into the queue now, with or without a worker. For a repeating job, this takes the
+   * place of its next run. Resolves with false if no job of that id is scheduled.
+   *
+   * @example
+   * ```ts
+   * import { openQueue } from 'loggerhead/queue'
+   *
+   * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * await mails.promote('digest')
+   * ```
+   */
+  promote(id: string): Promise<boolean>
+  /**
+   * Promotes all scheduled jobs, or those that are due up to a time, so that a test need not wait for them.
+   * Resolves with their number when they are in the queue.
+   *
+   * @example
+   * ```ts
+   * import { openQueue } from 'loggerhead/queue'
+   *
+   * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * await mails.promoteAll({ until: Date.now() + 24 * 3_600_000 })
+   * ```
+   */
+  promoteAll(filter?: Pick<ScheduleFilter, 'until'>): Promise<number>
+  /**
+   * Waits for the calls that are under way, and closes the connections.
    *
    * @example
    * ```ts
@@ -51,113 +135,133 @@ export interface Queue extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** Small, because a worker gets a whole batch with each fetch, however few of its records it takes. */
-const BATCH_BYTES = 16 << 10
-/** The default of `metadata.max.age.ms` in Kafka's clients. */
-const PRODUCER_AGE_MS = 300_000
+const JOB_OPTIONS = [...RECORD_FIELDS, ...TIMING_OPTIONS]
 
 /** Opens a queue, which then owns the client. */
 export async function startQueue(client: KafkaClient, topic: string): Promise<Queue> {
-  const queue = new JobQueue(client, topic)
+  const jobs = new JobSender(client, topic, () => requireNamedTopic(client, topic, true))
   try {
-    await requireNamedTopic(client, topic, true)
+    await jobs.ready()
   } catch (error) {
     await client.close()
     throw error
   }
-  return queue
+  return new JobQueue(client, topic, jobs)
 }
 
 class JobQueue implements Queue {
   readonly #client: KafkaClient
   readonly #topic: string
-  #sender: Sender
+  readonly #jobs: JobSender
+  readonly #schedules: JobSender
+  readonly #calls = new Set<Promise<unknown>>()
   #isClosed = false
 
-  constructor(client: KafkaClient, topic: string) {
+  constructor(client: KafkaClient, topic: string, jobs: JobSender) {
     this.#client = client
     this.#topic = topic
-    this.#sender = new Sender(client, topic, Promise.resolve())
+    this.#jobs = jobs
+    this.#schedules = new JobSender(client, scheduleTopicOf(topic), () => ensureScheduleTopic(client, topic))
   }
 
-  async add(given: NewRecord, ...more: unknown[]): Promise<AddedJob> {
-    // Other queues take options here, such as a delay.
-    if (isObject(more[0]))
-      throw new TypeError(
-        'add takes only a record. Jobs have no delay, and retries are settings of the group',
-      )
-    if (this.#isClosed) throw new Error(`the queue ${this.#topic} is closed`)
-    const { key, value, headers, timestamp = this.#client.clock.wall(), partition } = encodeRecord(given)
-    if (partition !== undefined) requireInteger('partition', partition)
-    if (!this.#sender.isUsable) {
-      const ready = this.#sender.settled().then(() => requireNamedTopic(this.#client, this.#topic, true))
-      this.#sender = new Sender(this.#client, this.#topic, ready)
-    }
-    const record = { key, value, headers: listHeaders(headers), timestamp }
-    return this.#sender.send(partition === undefined ? record : { ...record, partition })
+  add(job: Omit<NewRecord, 'timestamp'> & Timing): Promise<ScheduledRun>
+  add(record: NewRecord): Promise<AddedJob>
+  add(job: NewRecord & TimingOptions, ...more: unknown[]): Promise<AddedJob | ScheduledRun> {
+    return this.#call(async () => {
+      // Other queues take options as a further argument.
+      if (more.slice(0, 2).some(isObject))
+        throw new TypeError(
+          'add takes one object, such as { value, delayMs }. Retries are settings of the group',
+        )
+      if (!isObject(job)) rejectArgument('a job', job, "an object such as { value: 'tea' }")
+      requireOptions(job, JOB_OPTIONS, 'a job')
+      const nowMs = this.#client.clock.wall()
+      const { id: givenId, delayMs, at, cron, timeZone, ...given } = job
+      const { key, value, headers, timestamp, partition } = encodeRecord(given)
+      if (partition !== undefined) requireInteger('partition', partition)
+      const record = { key, value, headers: listHeaders(headers), timestamp: timestamp ?? nowMs, partition }
+      const due = dueTimeOf(job, nowMs)
+      if (!due) return this.#jobs.send(record)
+      if (timestamp !== undefined) throw new TypeError('a scheduled job gets its timestamp when it is due')
+      const { random, view } = this.#client
+      if (partition !== undefined)
+        choosePartition(this.#topic, view.topics.get(this.#topic)!.partitions.length, record, 0)
+      const id = givenId ?? newUuid(random)
+      await this.#schedule(id, jobRecord({ id, version: newVersion(random) }, due, record, nowMs))
+      return { id, at: due.at }
+    })
+  }
+
+  cancel(id: string): Promise<void> {
+    return this.#call(async () => {
+      const { random, clock } = this.#client
+      requireId(id)
+      await this.#schedule(id, cancelRecord({ id, version: newVersion(random) }, clock.wall()))
+    })
+  }
+
+  scheduled(filter: ScheduleFilter = {}): Promise<ScheduledJob[]> {
+    return this.#withOwnClient(client => {
+      requireOptions(filter, ['id', 'until', 'limit'], 'scheduled')
+      const { limit = Number.MAX_SAFE_INTEGER } = filter
+      requireInteger('limit', limit)
+      return listScheduledJobs(client, this.#topic, selectionOf(filter), limit)
+    })
+  }
+
+  promote(id: string): Promise<boolean> {
+    return this.#withOwnClient(async client => {
+      requireId(id)
+      return (await promoteScheduledJobs(client, this.#topic, selectionOf({ id }))) > 0
+    })
+  }
+
+  promoteAll(filter: Pick<ScheduleFilter, 'until'> = {}): Promise<number> {
+    return this.#withOwnClient(client => {
+      requireOptions(filter, ['until'], 'promoteAll')
+      return promoteScheduledJobs(client, this.#topic, selectionOf(filter))
+    })
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#sender.settled()
+    await Promise.allSettled(this.#calls)
     await this.#client.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
+
+  #schedule(id: string, record: OutgoingRecord): Promise<unknown> {
+    return this.#schedules.send({ ...record, partition: schedulePartitionOf(id) })
+  }
+
+  async #call<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw new Error(`the queue ${this.#topic} is closed`)
+    const call = work()
+    this.#calls.add(call)
+    try {
+      return await call
+    } finally {
+      this.#calls.delete(call)
+    }
+  }
+
+  /** A fetch that waits for a transaction would hold up the jobs that are added meanwhile. */
+  #withOwnClient<T>(work: (client: KafkaClient) => Promise<T>): Promise<T> {
+    return this.#call(async () => {
+      const client = this.#client.clone()
+      try {
+        return await work(client)
+      } finally {
+        await client.close()
+      }
+    })
+  }
 }
 
-/** One producer, with the calls that wait for it. */
-class Sender {
-  readonly #client: KafkaClient
-  readonly #topic: string
-  readonly #producer: Producer
-  readonly #ready: Promise<void>
-  readonly #retiresMs: number
-  readonly #waiting = new Map<OutgoingRecord, PromiseWithResolvers<AddedJob>>()
-  #hasFailed = false
-
-  constructor(client: KafkaClient, topic: string, ready: Promise<void>) {
-    this.#client = client
-    this.#topic = topic
-    this.#ready = ready
-    this.#retiresMs = client.clock.mono() + PRODUCER_AGE_MS
-    const delivered = (batch: DeliveredBatch) => this.#delivered(batch)
-    // Callers wait for their own records, so the producer need not hold them back.
-    const sizes = { batchBytes: BATCH_BYTES, bufferBytes: Number.POSITIVE_INFINITY }
-    this.#producer = new Producer(client, { ...sizes, delivered, failed: this.#failed })
-  }
-
-  get isUsable(): boolean {
-    return !this.#hasFailed && this.#client.clock.mono() < this.#retiresMs
-  }
-
-  send(record: OutgoingRecord): Promise<AddedJob> {
-    const result = Promise.withResolvers<AddedJob>()
-    this.#waiting.set(record, result)
-    const refused = (error: unknown) => {
-      this.#waiting.delete(record)
-      result.reject(error)
-    }
-    this.#ready.then(() => this.#producer.send(this.#topic, record), this.#failed).catch(refused)
-    return result.promise
-  }
-
-  async settled(): Promise<void> {
-    await Promise.allSettled(Array.from(this.#waiting.values(), ({ promise }) => promise))
-  }
-
-  #delivered({ partition, baseOffset, records }: DeliveredBatch): void {
-    for (const [index, record] of records.entries()) {
-      this.#waiting.get(record)?.resolve({ partition, offset: baseOffset < 0 ? -1 : baseOffset + index })
-      this.#waiting.delete(record)
-    }
-  }
-
-  readonly #failed = (error: unknown): void => {
-    this.#hasFailed = true
-    for (const { reject } of this.#waiting.values()) reject(error)
-    this.#waiting.clear()
-  }
+function selectionOf({ id, until }: ScheduleFilter): JobSelection {
+  if (id !== undefined) requireId(id)
+  return { id, untilMs: until === undefined ? Number.POSITIVE_INFINITY : requireTime('until', until) }
 }

@@ -2,6 +2,20 @@
 import { headersByName } from '../../protocol/new-record.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 
+/** The header that a scheduled job has in its schedule topic, and with other fields in its queue. */
+export const SCHEDULE_HEADER = 'loggerhead.schedule'
+/** Small, because a worker gets a whole batch with each fetch, however few of its records it takes. */
+export const BATCH_BYTES = 16 << 10
+/** The default of `metadata.max.age.ms` in Kafka's clients. */
+export const METADATA_AGE_MS = 300_000
+
+/** One run of a scheduled job. */
+export interface ScheduledRun {
+  readonly id: string
+  /** The time at which the run is due, in milliseconds since 1970. */
+  readonly at: number
+}
+
 /** One attempt to process a record. */
 export interface Job {
   readonly topic: string
@@ -15,6 +29,8 @@ export interface Job {
   readonly value: Buffer | null
   /** The header values by name. If several headers have the same name, their values are in a list. */
   readonly headers: Readonly<Record<string, Buffer | null | readonly (Buffer | null)[]>>
+  /** The id and the due time, if the job was delayed or repeats. */
+  readonly schedule: ScheduledRun | undefined
   /** The delivery count: 1 for the first attempt. */
   readonly attempt: number
   /**
@@ -89,6 +105,8 @@ export class JobError extends Error {
   }
 }
 
+const isScheduleHeader = ({ key }: { key: Buffer }) => String(key) === SCHEDULE_HEADER
+
 /** Hot path: most handlers use neither the signal nor the headers, so both are created on first use. */
 export class RunningJob implements Job {
   readonly topic: string
@@ -116,8 +134,16 @@ export class RunningJob implements Job {
   }
 
   get headers(): Job['headers'] {
-    this.#headers ??= headersByName(this.#delivery.record.headers, bytes => bytes)
+    this.#headers ??= headersByName(
+      this.#delivery.record.headers.filter(header => !isScheduleHeader(header)),
+      bytes => bytes,
+    )
     return this.#headers
+  }
+
+  get schedule(): Job['schedule'] {
+    const text = this.#delivery.record.headers.findLast(isScheduleHeader)?.value
+    return text ? JSON.parse(String(text)) : undefined
   }
 
   get signal(): AbortSignal {

@@ -155,11 +155,11 @@ test('a handler can destructure its job', () =>
     expect([fixture.confirmed, fixture.codes]).toEqual([['bad reject'], []])
   }))
 
-test('a queue refuses options for a job, such as a delay', () =>
+test('a queue refuses options in a second argument, as BullMQ has them', () =>
   play(async fixture => {
     await using queue = await startQueue(fixture.connect('producer'), 'jobs')
     // @ts-expect-error: only a program without types can do this
-    await expect(queue.add({ value: 'a' }, { delay: 5_000 })).rejects.toThrow('Jobs have no delay')
+    await expect(queue.add({ value: 'a' }, { delay: 5_000 })).rejects.toThrow('such as { value, delayMs }')
     await expect(startQueue(fixture.connect('other'), 'a:b')).rejects.toThrow(
       'the topic a:b may have only letters',
     )

@@ -17,6 +17,7 @@ import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts
 import { ShareConsumer } from '../share/share-consumer.ts'
 import { prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
+import { JobScheduler } from './schedules/job-scheduler.ts'
 
 /** Processes a job. Returning accepts it, and throwing releases it for another attempt. */
 export type Handler = (job: Job) => unknown
@@ -41,6 +42,11 @@ export interface WorkerOptions {
    * A duration may have a unit, as in `'30s'`.
    */
   config?: Readonly<Record<string, string | number | boolean>>
+  /**
+   * Whether this worker helps to deliver the delayed and repeating jobs of its topics when they are due. The
+   * default is true. At least one worker of a topic must do so.
+   */
+  schedules?: boolean
   /**
    * The time after which a running job is aborted and released, in milliseconds. The default is five
    * minutes. With `Infinity`, the lock is renewed for as long as the handler runs.
@@ -101,6 +107,8 @@ function check(options: WorkerOptions, handler: Handler): void {
   requireInteger('concurrency', concurrency, 1, 0x7fffffff)
   if (from !== undefined && from !== 'start' && from !== 'end') rejectArgument('from', from, 'start or end')
   if (!isObject(config)) rejectArgument('config', config, 'an object with settings of the group')
+  if (typeof (options.schedules ?? true) !== 'boolean')
+    rejectArgument('schedules', options.schedules, 'true or false')
   if (jobTimeoutMs !== Number.POSITIVE_INFINITY) requireInteger('jobTimeoutMs', jobTimeoutMs, 1)
   if (closeTimeoutMs !== Number.POSITIVE_INFINITY) requireInteger('closeTimeoutMs', closeTimeoutMs)
   if (typeof handler !== 'function') rejectArgument('the handler', handler, 'a function')
@@ -117,6 +125,7 @@ class JobRunner implements Worker {
   readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
+  #scheduler: JobScheduler | undefined
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -142,7 +151,7 @@ class JobRunner implements Worker {
   }
 
   async start(): Promise<void> {
-    const { group, topics, from, config, concurrency = 1 } = this.#options
+    const { group, topics, from, config, concurrency = 1, schedules = true, onError } = this.#options
     try {
       await prepareShareGroup(this.#client, { group, topics, from, config, allowCreate: true })
       await this.#consumer.start()
@@ -151,6 +160,9 @@ class JobRunner implements Worker {
       throw error
     }
     this.#consumer.request(concurrency)
+    // Only now does a new group have its start offsets. It would skip jobs that were delivered before.
+    if (schedules)
+      this.#scheduler = new JobScheduler(this.#client, { group, topics: [...new Set(topics)], onError })
   }
 
   close(): Promise<void> {
@@ -164,6 +176,7 @@ class JobRunner implements Worker {
 
   async #close(): Promise<void> {
     const { closeTimeoutMs = CLOSE_TIMEOUT_MS } = this.#options
+    const schedulerClosed = this.#scheduler?.close()
     const waited = Promise.withResolvers<void>()
     const timer = Number.isFinite(closeTimeoutMs)
       ? this.#clock.after(closeTimeoutMs, waited.resolve, 'worker-close')
@@ -180,7 +193,7 @@ class JobRunner implements Worker {
     const what = `it was still running ${closeTimeoutMs} ms after the worker began to close (closeTimeoutMs)`
     for (const [delivery, { job }] of this.#running)
       this.#abandon(delivery, new JobError('closed', job, what))
-    await this.#consumer.close()
+    await Promise.all([this.#consumer.close(), schedulerClosed])
     await this.#client.close()
   }
 

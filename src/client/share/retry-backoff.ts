@@ -23,13 +23,20 @@ export function isRetriableShareError(error: unknown): boolean {
 export class RetryBackoff {
   readonly #clock: Pick<Clock, 'mono'>
   readonly #report: (error: Error) => void
+  readonly #isRetriable: (error: unknown) => boolean
   /** The time without a failure that ends a series. An attempt may take as long as a request's timeout. */
   readonly #calmMs: number
   #firstMs = 0
   #lastMs = Number.NEGATIVE_INFINITY
   #reportedMs = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Pick<Clock, 'mono'>, timeoutMs: number, report: (error: Error) => void) {
+  constructor(
+    clock: Pick<Clock, 'mono'>,
+    timeoutMs: number,
+    report: (error: Error) => void,
+    isRetriable = isRetriableShareError,
+  ) {
+    this.#isRetriable = isRetriable
     this.#clock = clock
     this.#report = report
     this.#calmMs = 2 * timeoutMs + PAUSE_MS_MAX
@@ -42,7 +49,7 @@ export class RetryBackoff {
     this.#lastMs = nowMs
     const lastedMs = nowMs - this.#firstMs
     if (
-      (lastedMs >= PATIENCE_MS || !isRetriableShareError(error)) &&
+      (lastedMs >= PATIENCE_MS || !this.#isRetriable(error)) &&
       nowMs - this.#reportedMs >= REPORT_EVERY_MS
     ) {
       this.#reportedMs = nowMs

@@ -1,0 +1,201 @@
+/**
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { ScheduledQueue } from '../../../../test/support/fixtures/scheduled-queue.ts'
+import { configure, readAll } from '../../../../test/workloads/topics.ts'
+import { Bottleneck } from '../../../base/memory/bottleneck.ts'
+import { describeGroup } from '../../groups.ts'
+import { growTopics } from '../../topics.ts'
+
+const { play } = ScheduledQueue
+const numbers = (count: number) => Array.from({ length: count }, (_, index) => index)
+const latenessOf = ({ runs }: ScheduledQueue) => runs.map(({ wallMs, schedule }) => wallMs - schedule!.at)
+
+test('delayed jobs run at their times, whatever the order in which they were added', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    await queue.add({ value: 'last', delayMs: 60_000 })
+    await queue.add({ value: 'first', at: new Date(fixture.now + 5_000) })
+    await queue.add({ value: 'second', at: fixture.now + 20_000 })
+    await fixture.ran(3, 61_000)
+    expect(fixture.values).toEqual(['first', 'second', 'last'])
+    for (const ms of latenessOf(fixture)) expect(ms).toSatisfy(ms => ms >= 0 && ms < 200)
+    expect([await queue.scheduled(), fixture.errors]).toEqual([[], []])
+  }))
+
+test('a job replaces the one with its id, and a cancelled one never runs', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    await queue.add({ id: 'a', value: 'replaced', delayMs: 5_000 })
+    const { id } = await queue.add({ value: 'cancelled', delayMs: 5_000 })
+    await fixture.cluster.pause(4_500)
+    await Promise.all([
+      queue.add({ id: 'a', value: 'new', delayMs: 5_000 }),
+      queue.cancel(id),
+      queue.cancel('?'),
+    ])
+    await fixture.cluster.pause(20_000)
+    expect(fixture.values).toEqual(['new'])
+  }))
+
+test('a cancellation counts although the worker was cut off when it was stored', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    await queue.add({ id: 'a', delayMs: 4_000 })
+    await fixture.cluster.pause(3_000)
+    fixture.cluster.simulation.network.cut('worker', 'broker-1')
+    await queue.cancel('a')
+    await fixture.cluster.pause(2_000)
+    fixture.cluster.simulation.network.heal()
+    await fixture.cluster.pause(20_000)
+    expect(await fixture.delivered()).toEqual([])
+  }))
+
+test('after an outage a repeating job runs once, although the application adds it again first', () =>
+  play(async (fixture, queue) => {
+    const job = { id: 'report', cron: '* * * * *' }
+    const { at } = await queue.add(job)
+    await fixture.cluster.pause(at - fixture.now + 10 * 60_000 + 5_000)
+    await queue.add({ ...job, value: 'new' })
+    await using _worker = await fixture.work()
+    await fixture.cluster.pause(2 * 60_000)
+    expect(fixture.runs.map(({ schedule }) => (schedule!.at - at) / 60_000)).toEqual([0, 11, 12])
+    expect(fixture.values).toEqual(['new', 'new', 'new'])
+  }))
+
+test('a job that the topic refuses is reported and kept, and the others pass it', () =>
+  play(async (fixture, queue) => {
+    const at = fixture.now + 3_000
+    await queue.add({ id: 'large', value: 'x'.repeat(5_000), at })
+    await Promise.all(numbers(100).map(value => queue.add({ value, at })))
+    await configure(fixture.cluster.client, 'topic', 'jobs', { 'max.message.bytes': 2_000 })
+    await using _worker = await fixture.work()
+    await fixture.ran(100, 10_000)
+    await fixture.cluster.until(() => fixture.errors.length > 0)
+    expect(fixture.errors[0]).toMatch(
+      /cannot deliver the scheduled job large to jobs: .* next attempt is in 1 s/,
+    )
+    await expect(queue.promote('large')).rejects.toThrow(/job large to jobs: .*it stays scheduled/)
+    await configure(fixture.cluster.client, 'topic', 'jobs', { 'max.message.bytes': 10_000 })
+    await fixture.ran(101)
+    await fixture.cluster.pause(5_000)
+    expect([fixture.runs.length, new Set(fixture.values).size]).toEqual([101, 101])
+  }))
+
+test('workers share the partitions, and take over those of one that is killed or closed', () =>
+  play(async (fixture, queue) => {
+    const start = fixture.now + 10_000
+    await Promise.all(numbers(300).map(value => queue.add({ value, at: start + 100 * value })))
+    const [, second] = await Promise.all(['a', 'b', 'c'].map(name => fixture.work(name)))
+    await fixture.cluster.pause(start + 2_000 - fixture.now)
+    const { members } = await describeGroup(fixture.cluster.client, 'jobs.schedules')
+    expect(members.map(({ assigned }) => assigned.length).sort()).toEqual([1, 1, 2])
+    await second!.close()
+    await fixture.cluster.pause(8_000)
+    expect(Math.max(...latenessOf(fixture))).toBeLessThan(2_000)
+    fixture.host('a').cutPower()
+    await fixture.cluster.until(() => new Set(fixture.values).size === 300, 90_000)
+    const delivered = await fixture.delivered()
+    expect(delivered).toHaveLength(300)
+    for (const { value, timestamp } of delivered)
+      expect(timestamp - start - 100 * Number(String(value))).toSatisfy(ms => ms >= 0 && ms < 9_000)
+    expect(fixture.errors).toEqual([])
+  }))
+
+test('the job of a transaction that a crash has aborted runs only once', () =>
+  play(async (fixture, queue) => {
+    await queue.add({ value: 'once', delayMs: 5_000 })
+    await fixture.work('dying')
+    await using _worker = await fixture.work('surviving', { schedules: false })
+    const { log } = fixture.cluster.brokers.get(1)!.context.cluster.partitions.require('jobs', 0)
+    while (log.endOffset === 0) await fixture.cluster.pause(0.2)
+    fixture.host('dying').kill()
+    await using _successor = await fixture.work('successor')
+    await fixture.cluster.pause(30_000)
+    expect(await readAll(fixture.cluster.client, 'jobs', 1, 'read-uncommitted')).toHaveLength(2)
+    expect(fixture.values).toEqual(['once'])
+  }))
+
+test('a worker goes on after a promotion, which takes the place of the next run', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    const { at } = await queue.add({ id: 'report', cron: '* * * * *' })
+    await fixture.cluster.pause(at + 5_000 - fixture.now)
+    expect(await Promise.all([queue.promote('report'), queue.promote('unknown')])).toEqual([true, false])
+    await fixture.cluster.pause(2 * 60_000)
+    expect(fixture.runs.map(({ schedule }) => (schedule!.at - at) / 60_000)).toEqual([0, 1, 2])
+    expect([latenessOf(fixture).map(ms => ms < 0), fixture.errors]).toEqual([[false, true, false], []])
+  }))
+
+test('a job can be cancelled after somebody has added partitions to the schedule topic', () =>
+  play(async (fixture, queue) => {
+    for (const id of 'abcdef') await queue.add({ id, delayMs: 3_600_000 })
+    await growTopics(fixture.cluster.client, new Map([['jobs.schedules', 7]]))
+    await fixture.cluster.pause(600_000)
+    for (const id of 'abcdef') await queue.cancel(id)
+    expect(await queue.scheduled()).toEqual([])
+  }))
+
+test('a record of another format is reported and stays, and the jobs behind it run', () =>
+  play(async (fixture, queue) => {
+    await queue.cancel('creates the topic')
+    await configure(fixture.cluster.client, 'topic', 'jobs.schedules', { 'cleanup.policy': 'delete' })
+    await fixture.cluster.produce('jobs.schedules', ['foreign'], 1)
+    await Promise.all(numbers(20).map(value => queue.add({ value, delayMs: 0 })))
+    await using _worker = await fixture.work()
+    await fixture.ran(20)
+    expect(fixture.errors).toEqual([expect.stringMatching(/jobs.schedules-1@\d is skipped: its key is not/)])
+  }))
+
+test('the bytes that a worker fetches for a due job do not grow with the jobs that wait', async () => {
+  const costs: number[] = []
+  for (const waiting of [500, 5_000])
+    await play(async (fixture, queue) => {
+      const value = 'x'.repeat(1_000)
+      const at = (index: number) => fixture.now + (index % (waiting / 10) === 0 ? 40_000 + index : 1e9)
+      await Promise.all(numbers(waiting).map(index => queue.add({ value, at: at(index) })))
+      await using _worker = await fixture.work()
+      await fixture.cluster.pause(10_000)
+      const { traffic } = fixture.cluster.brokers.get(1)!.context.cluster.partitions
+      const before = traffic.get('jobs.schedules')!.bytesOut
+      await fixture.ran(10, 60_000)
+      costs.push(traffic.get('jobs.schedules')!.bytesOut - before)
+    })
+  expect(costs[1]).toBeLessThan(1.5 * costs[0]!)
+})
+
+test('a worker takes a longer session if the broker refuses a short one', () =>
+  play(
+    async (fixture, queue) => {
+      await queue.add({ delayMs: 0 })
+      await using _worker = await fixture.work()
+      await fixture.ran(1)
+    },
+    { settings: { 'group.min.session.timeout.ms': 30_000 } },
+  ))
+
+test('close leaves no timer and no member, also while the group waits for a killed worker', () =>
+  play(async (fixture, queue) => {
+    await queue.add({ delayMs: 0 })
+    await fixture.work('killed')
+    await fixture.ran(1)
+    fixture.host('killed').cutPower()
+    const worker = await fixture.work()
+    await fixture.cluster.pause(1_000)
+    const began = fixture.now
+    await worker.close()
+    expect(fixture.now - began).toBeLessThan(1_000)
+    await fixture.cluster.pause(100)
+    expect(fixture.host('worker').clock.timers).toBe(0)
+    expect((await describeGroup(fixture.cluster.client, 'jobs.schedules')).members).toHaveLength(1)
+  }))
+
+test('jobs that take longer than the timeout to store are not refused while the broker keeps up', () =>
+  play(async (fixture, queue) => {
+    const slow = new Bottleneck({ bytesPerSecond: 50_000, delayMs: 1 }, () => fixture.now)
+    fixture.cluster.simulation.network.throttle('producer', 'broker-1', slow)
+    const began = fixture.now
+    await Promise.all(numbers(100).map(() => queue.add({ value: 'x'.repeat(10_000) })))
+    expect(fixture.now - began).toBeGreaterThan(15_000)
+  }))

@@ -1,0 +1,240 @@
+/**
+ * Delivers the scheduled jobs of a worker's topics. The workers of a topic share the partitions of its
+ * schedule topic through a consumer group, which has the name of that topic.
+ *
+ * The group only spreads the work: transactions decide who delivers. So a member keeps delivering during a
+ * rebalance, and does not read a partition again that stays with it.
+ *
+ * A worker creates nothing for a topic without scheduled jobs. It only asks whether they have appeared.
+ */
+import { backoffMs } from '../../../base/backoff.ts'
+import { errorMessageOf } from '../../../base/built-ins.ts'
+import { interruptiblePause, waitAtMost } from '../../../base/clock.ts'
+import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { describeConfigs } from '../../admin/configs.ts'
+import { GroupMembership, SHORT_SESSION } from '../../group-membership.ts'
+import type { KafkaClient } from '../../kafka-client.ts'
+import { isRetriableShareError, RetryBackoff } from '../../share/retry-backoff.ts'
+import { prepareShareGroup } from '../../share/share-start.ts'
+import { type DispatcherOptions, isFenced, ScheduleDispatcher } from './schedule-dispatcher.ts'
+import { SCHEDULE_PARTITIONS, scheduleTopicOf } from './schedule-topic.ts'
+
+export interface JobSchedulerOptions {
+  /** The worker's share group. */
+  readonly group: string
+  readonly topics: readonly string[]
+  /** Must not throw. */
+  onError(error: Error): void
+}
+
+/** The pauses between two looks for schedule topics. They are short at first, because tests are short. */
+const LOOK = { minMs: 25, maxMs: 1_000, factor: 1.3 }
+/** A broker logs each request that it denies. */
+const DENIED_LOOK_MS = 60_000
+const ISOLATION = 'share.isolation.level'
+
+/** Repeats a step until it is stopped, and pauses after each failure. */
+class Loop {
+  readonly #client: KafkaClient
+  readonly #pauses = new Set<() => void>()
+  isStopped = false
+
+  constructor(client: KafkaClient) {
+    this.#client = client
+  }
+
+  async run(step: () => Promise<void>, report: (error: Error) => void): Promise<void> {
+    const { clock, timeoutMs } = this.#client
+    const isExpected = (error: unknown) => isRetriableShareError(error) || isFenced(error)
+    const backoff = new RetryBackoff(clock, timeoutMs, report, isExpected)
+    while (!this.isStopped)
+      await step().catch(error => (this.isStopped ? undefined : this.pause(backoff.failed(error))))
+  }
+
+  async pause(ms: number): Promise<void> {
+    if (!this.isStopped) await interruptiblePause(this.#client.clock, ms, 'scheduler', this.#pauses)
+  }
+
+  wake(): void {
+    for (const end of this.#pauses) end()
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.wake()
+  }
+}
+
+export class JobScheduler {
+  readonly #client: KafkaClient
+  readonly #options: JobSchedulerOptions
+  readonly #loop: Loop
+  readonly #members = new Map<string, SchedulerMember>()
+  /** The topics whose schedules the user may not see, each with the time for the next look. */
+  readonly #denied = new Map<string, number>()
+  #looks = 0
+
+  /** Starts the scheduler. The caller closes the client, after `close`. */
+  constructor(client: KafkaClient, options: JobSchedulerOptions) {
+    this.#client = client
+    this.#options = options
+    this.#loop = new Loop(client)
+    // The share consumer reports brokers that cannot be reached.
+    const ignore = () => {}
+    void this.#loop.run(() => this.#look(), ignore)
+  }
+
+  /** Finishes the transactions that are under way, and leaves the groups. Takes at most the timeout. */
+  async close(): Promise<void> {
+    this.#loop.stop()
+    await Promise.all(Array.from(this.#members.values(), member => member.close()))
+  }
+
+  async #look(): Promise<void> {
+    const { clock, view } = this.#client
+    const queues = this.#options.topics.filter(queue => (this.#denied.get(queue) ?? 0) <= clock.mono())
+    if (queues.length > 0) await this.#client.refresh(queues.map(scheduleTopicOf))
+    for (const queue of queues) {
+      const { errorCode, topicId } = view.topics.get(scheduleTopicOf(queue))!
+      const member = this.#members.get(queue)
+      const isOther = errorCode === ErrorCode.NONE && topicId !== member?.topicId
+      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#deny(queue)
+      else this.#denied.delete(queue)
+      if (member && (isOther || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
+        await member.close()
+        this.#members.delete(queue)
+        this.#looks = 0
+      }
+      if (isOther && !this.#loop.isStopped)
+        this.#members.set(queue, new SchedulerMember(this.#client, this.#options, queue, topicId))
+    }
+    await this.#loop.pause(backoffMs(this.#looks++, LOOK))
+  }
+
+  #deny(queue: string): void {
+    const text = `this worker delivers no scheduled jobs: access to ${scheduleTopicOf(queue)} is denied`
+    if (!this.#denied.has(queue))
+      this.#options.onError(new Error(`${text}. Allow it, or set schedules: false`))
+    this.#denied.set(queue, this.#client.clock.mono() + DENIED_LOOK_MS)
+  }
+}
+
+/** The member of the group of one schedule topic. */
+class SchedulerMember {
+  readonly topicId: string
+  readonly #shared: KafkaClient
+  /** A request to join occupies its connection until the rebalance ends. */
+  readonly #client: KafkaClient
+  readonly #queue: string
+  readonly #loop: Loop
+  readonly #membership: GroupMembership
+  readonly #report: (error: Error) => void
+  readonly #owners = new Map<number, PartitionOwner>()
+  #mustJoin = true
+  #closing: Promise<void> | undefined
+
+  constructor(shared: KafkaClient, { group, onError }: JobSchedulerOptions, queue: string, topicId: string) {
+    const name = scheduleTopicOf(queue)
+    this.topicId = topicId
+    this.#shared = shared
+    this.#client = shared.clone()
+    this.#queue = queue
+    this.#loop = new Loop(this.#client)
+    this.#report = cause =>
+      onError(new Error(`scheduled jobs of ${queue}: ${explain(cause, name)}`, { cause }))
+    this.#membership = new GroupMembership(this.#client, {
+      group: name,
+      topics: [name],
+      ...SHORT_SESSION,
+      rebalancing: () => {
+        this.#mustJoin = true
+        this.#loop.wake()
+      },
+    })
+    void this.#hideAbortedJobs(group).then(() => this.#loop.run(() => this.#step(), this.#report))
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const { clock, timeoutMs } = this.#shared
+    this.#loop.stop()
+    await this.#client.close()
+    const closed = Promise.all(Array.from(this.#owners.values(), owner => owner.close()))
+    const left = closed.then(() => this.#membership.leave(this.#shared)).catch(() => {})
+    await waitAtMost(clock, timeoutMs, left, 'scheduler-close')
+  }
+
+  /**
+   * By default, a share group also gets the jobs of a transaction that a crash has aborted, and so runs them
+   * twice. A level that somebody has chosen for the group stays.
+   */
+  async #hideAbortedJobs(group: string): Promise<void> {
+    const client = this.#client
+    const read = () => describeConfigs(client, { type: 'group', name: group }, [ISOLATION])
+    const [setting] = await client.retry(read).catch(() => [])
+    if (setting?.source === 'group') return
+    const config = { [ISOLATION]: 'read_committed' }
+    await prepareShareGroup(client, { group, topics: [this.#queue], config, allowCreate: false }).catch(
+      error => {
+        if (!this.#loop.isStopped)
+          this.#report(new Error(`a crash can repeat them: ${errorMessageOf(error)}`))
+      },
+    )
+  }
+
+  async #step(): Promise<void> {
+    if (!this.#mustJoin) return this.#loop.pause(SHORT_SESSION.sessionTimeoutMs)
+    const assigned = (await this.#membership.join()).map(({ partition }) => partition)
+    this.#mustJoin = false
+    for (const partition of SCHEDULE_PARTITIONS) {
+      const owner = this.#owners.get(partition)
+      if (this.#loop.isStopped || assigned.includes(partition) === (owner !== undefined)) continue
+      if (owner) {
+        await owner.close()
+        this.#owners.delete(partition)
+      } else {
+        const options = { queue: this.#queue, partition, report: this.#report }
+        this.#owners.set(partition, new PartitionOwner(this.#shared.clone(), options, () => !this.#mustJoin))
+      }
+    }
+  }
+}
+
+/** Keeps a dispatcher at work. It owns its client, because a fetch that waits occupies its connection. */
+class PartitionOwner {
+  readonly #client: KafkaClient
+  readonly #loop: Loop
+  #dispatcher: ScheduleDispatcher | undefined
+
+  /** While `isAssigned` returns false, another member may own the partition, and must not be fenced. */
+  constructor(client: KafkaClient, options: DispatcherOptions, isAssigned: () => boolean) {
+    this.#client = client
+    this.#loop = new Loop(client)
+    const dispatch = async () => {
+      if (!isAssigned()) return this.#loop.pause(LOOK.minMs)
+      this.#dispatcher = undefined
+      this.#dispatcher = await ScheduleDispatcher.open(client, options)
+      while (!this.#loop.isStopped) await this.#dispatcher.step()
+    }
+    void this.#loop.run(dispatch, options.report)
+  }
+
+  async close(): Promise<void> {
+    const { clock, timeoutMs } = this.#client
+    this.#loop.stop()
+    if (this.#dispatcher) await waitAtMost(clock, timeoutMs, this.#dispatcher.idle(), 'scheduler-close')
+    await this.#client.close()
+  }
+}
+
+/** Brokers do not say which right is missing. */
+function explain(error: Error, scheduleTopic: string): string {
+  const name = error instanceof KafkaError ? error.error : undefined
+  if (name === 'GROUP_AUTHORIZATION_FAILED') return `this user needs READ on the group ${scheduleTopic}`
+  if (name !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') return error.message
+  return `this user needs WRITE on the transactional ids that begin with ${scheduleTopic}-`
+}

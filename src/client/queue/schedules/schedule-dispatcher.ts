@@ -1,0 +1,215 @@
+/**
+ * Moves the due jobs of one schedule partition into their queue. One transaction writes the jobs, and the
+ * marks that say so.
+ *
+ * Invariants:
+ *
+ * - The partition has one transactional id. `open` fences the previous dispatcher before it reads. So each
+ *   run of a job is committed once, even if two workers both believe that they own the partition.
+ * - Each round first reads the clock, and then the partition to its end. So no job is early, and a `cancel`
+ *   or an `add` that was acknowledged before a job's time takes effect.
+ * - A job that the queue's topic refuses stays scheduled, and holds up no other job.
+ *
+ * After a method has rejected, the caller must open a new dispatcher.
+ */
+import { errorMessageOf } from '../../../base/built-ins.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import type { KafkaClient } from '../../kafka-client.ts'
+import { isRecordError, type OutgoingRecord } from '../../producer.ts'
+import { TransactionalProducer } from '../../records/transactional-producer.ts'
+import { requireNamedTopic } from '../../share/share-start.ts'
+import { BATCH_BYTES, METADATA_AGE_MS, SCHEDULE_HEADER } from '../job.ts'
+import { ScheduleLog, TRANSACTION_TIMEOUT_MS } from './schedule-log.ts'
+import { contentOf } from './schedule-record.ts'
+import type { WaitingJob } from './schedule-table.ts'
+import { findScheduleTopic, scheduleTopicOf } from './schedule-topic.ts'
+import { findNextRun } from './timing.ts'
+
+export interface DispatcherOptions {
+  /** The topic of the queue. */
+  readonly queue: string
+  readonly partition: number
+  /** Called for a record that cannot be read, and for a job that cannot be delivered. */
+  report(error: Error): void
+}
+
+/** The limits of one transaction. Its jobs are in memory. */
+export const ROUND = { jobs: 500, bytes: 4 << 20 }
+/** The longest wait for records. A wall clock that jumps forward is noticed after this time. */
+const WAIT_MS_MAX = 5_000
+
+/** A job that cannot be delivered as it is. Its transaction is aborted. */
+class RefusedJob extends Error {}
+
+/** Returns whether another dispatcher has taken over, or the coordinator has given up on this one. */
+export function isFenced(error: unknown): boolean {
+  const names =
+    /^(PRODUCER_FENCED|INVALID_PRODUCER_(EPOCH|ID_MAPPING)|INVALID_TXN_STATE|TRANSACTION_ABORTABLE)$/
+  return error instanceof KafkaError && names.test(error.error)
+}
+
+export class ScheduleDispatcher {
+  readonly #client: KafkaClient
+  readonly #options: DispatcherOptions
+  readonly #log: ScheduleLog
+  readonly #producer: TransactionalProducer
+  /** Halved after a refusal, until the refused job is alone. */
+  #jobsMax = ROUND.jobs
+  #refreshesMs = 0
+  #transaction: Promise<unknown> = Promise.resolve()
+
+  /** Takes the partition over, and reads it. */
+  static async open(client: KafkaClient, options: DispatcherOptions): Promise<ScheduleDispatcher> {
+    const { queue, partition, report } = options
+    const name = scheduleTopicOf(queue)
+    const topic = await findScheduleTopic(client, queue)
+    if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+    const producer = await TransactionalProducer.open(client, {
+      transactionalId: `${name}-${partition}`,
+      timeoutMs: TRANSACTION_TIMEOUT_MS,
+      batchBytes: BATCH_BYTES,
+    })
+    const log = new ScheduleLog(client, topic, partition, report)
+    await log.catchUp()
+    return new ScheduleDispatcher(client, options, log, producer)
+  }
+
+  private constructor(
+    client: KafkaClient,
+    options: DispatcherOptions,
+    log: ScheduleLog,
+    producer: TransactionalProducer,
+  ) {
+    this.#client = client
+    this.#options = options
+    this.#log = log
+    this.#producer = producer
+  }
+
+  /** The jobs as of the last read. */
+  get jobs(): Pick<ScheduleLog['table'], 'find' | 'list'> {
+    return this.#log.table
+  }
+
+  /** Resolves when the transaction that is under way has ended, in whatever way. */
+  async idle(): Promise<void> {
+    await this.#transaction.catch(() => {})
+  }
+
+  /** Delivers some jobs that are due. If there are none, waits for the next one or for new records. */
+  async step(): Promise<void> {
+    const { table } = this.#log
+    const nowMs = this.#client.clock.wall()
+    if (table.readyAt > nowMs) {
+      await this.#log.poll(Math.min(Math.ceil(table.readyAt - nowMs), WAIT_MS_MAX))
+      return
+    }
+    await this.#log.catchUp()
+    const ids = this.#fillRound(() => table.takeReady(nowMs))
+    if (ids.length === 0) return
+    try {
+      await this.#settle(ids, nowMs)
+      this.#jobsMax = Math.min(2 * this.#jobsMax, ROUND.jobs)
+    } catch (error) {
+      if (!(error instanceof RefusedJob)) throw error
+      this.#jobsMax = Math.ceil(ids.length / 2)
+      if (ids.length > 1) for (const id of ids) table.putBack(id)
+      else {
+        const pauseMs = table.postpone(ids[0]!, this.#client.clock.wall())
+        this.#options.report(this.#refusal(ids[0]!, error, `the next attempt is in ${pauseMs / 1_000} s`))
+      }
+    }
+  }
+
+  /** Delivers jobs before their time. Skips those that have run, or have changed, since they were listed. */
+  async promote(jobs: readonly WaitingJob[]): Promise<void> {
+    const isWaiting = ({ id, offset, at }: WaitingJob) => {
+      const job = this.#log.table.find(id)
+      return job?.offset === offset && job.at === at
+    }
+    const left = jobs.values().filter(isWaiting)
+    const next = () => this.#fillRound(() => left.next().value?.id)
+    for (let ids = next(); ids.length > 0; ids = next())
+      await this.#settle(ids, Number.POSITIVE_INFINITY).catch(error => {
+        const name = ids.length === 1 ? ids[0]! : `${ids[0]} or one of ${ids.length - 1} others`
+        throw error instanceof RefusedJob ? this.#refusal(name, error, 'it stays scheduled') : error
+      })
+  }
+
+  #fillRound(take: () => string | undefined): string[] {
+    const ids: string[] = []
+    for (let bytes = 0; ids.length < this.#jobsMax && bytes < ROUND.bytes; ) {
+      const id = take()
+      if (id === undefined) break
+      ids.push(id)
+      bytes += this.#log.table.find(id)?.bytes ?? 0
+    }
+    return ids
+  }
+
+  /** Delivers the jobs of these ids that are due by `dueByMs`, and removes the versions that are done. */
+  async #settle(ids: readonly string[], dueByMs: number): Promise<void> {
+    const { table } = this.#log
+    const due = ids.flatMap(id => table.find(id) ?? []).filter(({ at }) => at <= dueByMs)
+    const [records] = await Promise.all([this.#log.read(due), this.#refreshQueue()])
+    const nowMs = this.#client.clock.wall()
+    const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
+    const marks = ids.flatMap(id => {
+      const job = table.find(id)
+      const nextAt = job && job.at <= dueByMs ? nextRunAfter(job, nowMs) : job?.at
+      return table.marksFor(id, nextAt, nowMs)
+    })
+    this.#transaction = this.#transact(deliveries, marks)
+    await this.#transaction
+  }
+
+  async #refreshQueue(): Promise<void> {
+    if (this.#client.clock.mono() < this.#refreshesMs) return
+    await requireNamedTopic(this.#client, this.#options.queue, false)
+    this.#refreshesMs = this.#client.clock.mono() + METADATA_AGE_MS
+  }
+
+  #deliveryOf({ id, at }: WaitingJob, record: BatchRecord | undefined, timestamp: number): OutgoingRecord {
+    if (!record) throw new KafkaError('OFFSET_NOT_AVAILABLE', `the job ${id} has left ${this.#log.topic}`)
+    const { key, value, headers, partition = -1 } = contentOf(record)
+    return {
+      key,
+      value,
+      headers: [...headers, { key: SCHEDULE_HEADER, value: JSON.stringify({ id, at }) }],
+      timestamp,
+      partition: this.#client.view.findPartition(this.#options.queue, partition)?.partition,
+    }
+  }
+
+  async #transact(deliveries: readonly OutgoingRecord[], marks: readonly OutgoingRecord[]): Promise<void> {
+    const { topic, partition } = this.#log
+    const producer = this.#producer
+    try {
+      for (const record of deliveries) await producer.send(this.#options.queue, record)
+      for (const record of marks) await producer.send(topic, { ...record, partition })
+      await producer.flush()
+    } catch (error) {
+      // An open transaction would hold back all later jobs of the queue.
+      const aborted = producer.abort()
+      await (isRecordError(error) ? aborted : aborted.catch(() => {}))
+      throw isRecordError(error) ? new RefusedJob(errorMessageOf(error), { cause: error }) : error
+    }
+    await producer.commit()
+  }
+
+  #refusal(name: string, { message, cause }: RefusedJob, outcome: string): Error {
+    const text = `cannot deliver the scheduled job ${name} to ${this.#options.queue}: ${message}; ${outcome}`
+    return new Error(text, { cause })
+  }
+}
+
+/** Missed runs are not made up for, and a promoted run takes the place of the one that was next. */
+function nextRunAfter({ at, repetition }: WaitingJob, nowMs: number): number | undefined {
+  try {
+    return repetition && findNextRun(repetition, Math.max(at, nowMs))
+  } catch (error) {
+    // The process that added the job may know a time zone that this one lacks.
+    throw new RefusedJob(errorMessageOf(error), { cause: error })
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Reads one partition of a schedule topic: its committed records into a table, and the content of single
+ * jobs. It fetches only when it is asked to, so the table never changes while the caller works with it.
+ */
+import { errorMessageOf } from '../../../base/built-ins.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { Fetch } from '../../../protocol/messages/fetch.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import type { DecodedResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerConnection } from '../../broker-connection.ts'
+import type { KnownTopic } from '../../cluster-view.ts'
+import { topicErrorOf } from '../../error-response.ts'
+import { readFetched } from '../../fetched-records.ts'
+import type { KafkaClient } from '../../kafka-client.ts'
+import { type LeaderOutcome, sendToLeaders } from '../../leader-requests.ts'
+import { isolationLevel, type OffsetBounds, readBounds } from '../../offsets.ts'
+import { topicPartitionKey } from '../../topic-partition.ts'
+import { parseScheduleEvent } from './schedule-record.ts'
+import { ScheduleTable, type WaitingJob } from './schedule-table.ts'
+
+type Fetched = Pick<
+  DecodedResponseOf<typeof Fetch>['responses'][number]['partitions'][number],
+  'records' | 'abortedTransactions' | 'logStartOffset' | 'highWatermark'
+>
+
+/** The time after which the coordinator aborts the transaction of a worker that has died. */
+export const TRANSACTION_TIMEOUT_MS = 15_000
+/** Kafka looks for expired transactions every ten seconds. */
+const STALL_MS = TRANSACTION_TIMEOUT_MS + 15_000
+/** Replaying this much takes a few milliseconds. The worker's jobs share the event loop. */
+const REPLAY_BYTES = 256 << 10
+const CATCH_UP_WAIT_MS = 500
+/** Jobs that are at most this many offsets apart are read with one request. */
+const NEIGHBOUR_OFFSETS = 32
+
+export class ScheduleLog {
+  readonly table = new ScheduleTable()
+  readonly topic: string
+  readonly partition: number
+  readonly #client: KafkaClient
+  readonly #topicId: string
+  readonly #unreadable: (error: Error) => void
+  #position = 0
+  #startOffset = 0
+
+  /** `unreadable` is called for each record that has another format. The record stays in the topic. */
+  constructor(client: KafkaClient, topic: KnownTopic, partition: number, unreadable: (error: Error) => void) {
+    this.#client = client
+    this.topic = topic.name
+    this.#topicId = topic.topicId
+    this.partition = partition
+    this.#unreadable = unreadable
+  }
+
+  /** Replays every record that was acknowledged before the call. Waits for open transactions to end. */
+  async catchUp(): Promise<void> {
+    const { clock } = this.#client
+    const endOffset = await this.poll(0)
+    for (let movedMs = clock.mono(); this.#position < endOffset; ) {
+      const before = this.#position
+      await this.poll(CATCH_UP_WAIT_MS)
+      if (this.#position > before) movedMs = clock.mono()
+      else if (clock.mono() - movedMs > STALL_MS) {
+        const remedy = 'see whether it hangs, with loggerhead transaction find-hanging'
+        throw new Error(`a transaction has been open at ${this.#place(before)} for too long: ${remedy}`)
+      }
+    }
+  }
+
+  /** Replays some new records, and waits up to `waitMs` if there are none. Returns the high watermark. */
+  async poll(waitMs: number): Promise<number> {
+    const fetched = await this.#fetch(this.#position, REPLAY_BYTES, waitMs)
+    const { logStartOffset, records: bytes, abortedTransactions } = fetched
+    if (logStartOffset > this.#startOffset) this.table.dropBefore(logStartOffset)
+    this.#startOffset = logStartOffset
+    this.#position = Math.max(this.#position, logStartOffset)
+    if (bytes?.length)
+      for await (const { records, nextOffset } of readFetched(
+        bytes,
+        this.#position,
+        abortedTransactions ?? [],
+      )) {
+        for (const record of records) this.#replay(record)
+        this.#position = nextOffset
+      }
+    return fetched.highWatermark
+  }
+
+  /** Returns the records of jobs, by offset. It lacks those that were deleted or compacted away. */
+  async read(jobs: readonly WaitingJob[]): Promise<Map<number, BatchRecord>> {
+    const runs: WaitingJob[][] = []
+    for (const job of jobs.toSorted((a, b) => a.offset - b.offset)) {
+      const run = runs.at(-1)
+      if (run && job.offset - run.at(-1)!.offset <= NEIGHBOUR_OFFSETS) run.push(job)
+      else runs.push([job])
+    }
+    const found = new Map<number, BatchRecord>()
+    await Promise.all(runs.map(run => this.#readRun(run, found)))
+    return found
+  }
+
+  async #readRun(run: readonly WaitingJob[], found: Map<number, BatchRecord>): Promise<void> {
+    for (let left = run; left.length > 0; ) {
+      const [wanted, { offset }] = [new Set(left.map(job => job.offset)), left[0]!]
+      // A broker returns at least one batch, however small the limit.
+      const maxBytes = left.reduce((sum, job) => sum + job.bytes, 0)
+      const { records: bytes, logStartOffset } = await this.#fetch(offset, maxBytes, 0)
+      let readTo = Math.max(offset + 1, logStartOffset)
+      if (bytes?.length)
+        for await (const { records, nextOffset } of readFetched(bytes, offset)) {
+          for (const record of records) if (wanted.has(record.offset)) found.set(record.offset, record)
+          readTo = nextOffset
+        }
+      left = left.filter(job => job.offset >= readTo)
+    }
+  }
+
+  #replay(record: BatchRecord): void {
+    try {
+      const event = parseScheduleEvent(record)
+      if (event) this.table.apply(event, record.offset, record.timestamp)
+    } catch (error) {
+      this.#unreadable(new Error(`${this.#place(record.offset)} is skipped: ${errorMessageOf(error)}`))
+    }
+  }
+
+  #place(offset: number): string {
+    return `${this.topic}-${this.partition}@${offset}`
+  }
+
+  /** Follows the leader. An offset before the start of the partition gets a response without records. */
+  async #fetch(offset: number, maxBytes: number, waitMs: number): Promise<Fetched> {
+    const ask = async (connection: BrokerConnection) =>
+      new Map([[topicPartitionKey(this), await this.#fetchOnce(connection, offset, maxBytes, waitMs)]])
+    const [outcome] = await sendToLeaders(this.#client, [this], ask, { trustsView: true })
+    if (!(outcome instanceof KafkaError)) return outcome!
+    if (outcome.error !== 'OFFSET_OUT_OF_RANGE') throw outcome
+    const [{ start, end }] = (await readBounds(this.#client, [this])) as [OffsetBounds]
+    if (offset >= start) throw new KafkaError(outcome.error, `${this.#place(offset)} is beyond the end`)
+    return { logStartOffset: start, highWatermark: end, records: null, abortedTransactions: null }
+  }
+
+  async #fetchOnce(
+    connection: BrokerConnection,
+    fetchOffset: number,
+    maxBytes: number,
+    maxWaitMs: number,
+  ): Promise<LeaderOutcome<Fetched>> {
+    const { topic, partition } = this
+    const { view, timeoutMs } = this.#client
+    if (view.topicIdOf(topic) !== this.#topicId)
+      return new KafkaError('UNKNOWN_TOPIC_ID', `${topic} was deleted, and created again`)
+    const currentLeaderEpoch = view.findPartition(topic, partition)?.leaderEpoch ?? -1
+    const partitions = [{ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes: maxBytes }]
+    const request = {
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes,
+      isolationLevel: isolationLevel('read-committed'),
+      topics: [{ topic, topicId: this.#topicId, partitions }],
+    }
+    const response = await connection.request(Fetch, request, { timeoutMs: maxWaitMs + timeoutMs })
+    const fetched = response.responses[0]?.partitions[0]
+    const error = topicErrorOf(topic, response.errorCode || (fetched?.errorCode ?? 0))
+    // The leader of a new topic may not know it yet. If it is really gone, the next metadata say so.
+    if (error?.error === 'UNKNOWN_TOPIC_ID') return new KafkaError('NOT_LEADER_OR_FOLLOWER', error.message)
+    return error ?? fetched ?? new KafkaError('THROTTLING_QUOTA_EXCEEDED', `a quota delays ${topic}`)
+  }
+}
