@@ -245,4 +245,46 @@ const bullmq: Row = {
   },
 }
 
-export const queueRows = [backlog, singles, latency, firstRecord, bullmq]
+const delayed: Row = {
+  id: 'bullmq-delayed',
+  title: 'Delayed jobs beside BullMQ on a Redis that syncs each write: 100,000 jobs of 1 kB wait meanwhile',
+  async measure(bench) {
+    const { folder, scale } = bench.options
+    await using redis = await startRedis(join(folder, 'redis-delayed'))
+    const broker = await bench.shared('ours')
+    const sides = {
+      ours: [join(packageIn(folder), 'dist/queue.js'), broker.address],
+      kafka: ['bullmq', redis.address],
+    }
+    let turns = 0
+    const run = async (side: string[]) => {
+      const name = `delayed-${++turns}`
+      await bench.createTopic(broker, name)
+      const args = [...side, name, `${100_000 * scale}`]
+      return runNodeClient<Record<'sparse' | 'dense', { p50: number; p99: number }> & { heapMb: number }>(
+        'delayed-jobs.mjs',
+        ...args,
+      )
+    }
+    const samples = await inTurn(bench, sides, run, { roundsFactor: 2 / 3 })
+    const usual = { unit: 'ms', peer: `BullMQ on Redis ${redis.version}` }
+    const rates = [
+      ['sparse', '20 due jobs/s'],
+      ['dense', '1,000 due jobs/s'],
+    ] as const
+    return [
+      ...rates.flatMap(([rate, what]) => [
+        { what: `lateness with ${what}, p50`, ...usual, ...figures(samples, turn => turn[rate].p50) },
+        {
+          what: `lateness with ${what}, p99`,
+          ...usual,
+          ...figures(samples, turn => turn[rate].p99),
+          must: atMost(1),
+        },
+      ]),
+      { what: "the worker's live memory", ...usual, unit: 'MB', ...figures(samples, ({ heapMb }) => heapMb) },
+    ]
+  },
+}
+
+export const queueRows = [backlog, singles, latency, firstRecord, bullmq, delayed]
