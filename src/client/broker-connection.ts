@@ -53,6 +53,8 @@ export interface BrokerConnectionOptions {
   /** Undefined for a connection without encryption. */
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
+  /** See `ClientOptions`. */
+  includeOwnApis?: boolean | undefined
 }
 
 export interface RequestOptions {
@@ -306,18 +308,16 @@ export class BrokerConnection {
 
   /**
    * Asks the broker which versions it supports. A broker that does not support our version of ApiVersions
-   * answers with an error in version 0. The request is then repeated in version 0.
+   * answers with an error in version 0. The request is then repeated in the newest version that this answer
+   * names (KIP-511), or else in version 0.
    */
   async #askVersions() {
     const [, latest] = ApiVersions.versions
-    const frame = await this.#exchange(ApiVersions, latest, { ...SOFTWARE, includeOwnApis: true })
-    const isRefused =
-      frame.length >= CORRELATION_ID_BYTES + 2 &&
-      frame.readInt16BE(CORRELATION_ID_BYTES) === ErrorCode.UNSUPPORTED_VERSION
-    const answer = isRefused
-      ? await this.request(ApiVersions, {}, { version: 0 })
-      : decode(ApiVersions.response, latest, frame.subarray(CORRELATION_ID_BYTES))
-    return answer.apiKeys
+    const request = { ...SOFTWARE, includeOwnApis: this.#options.includeOwnApis ?? true }
+    const body = (await this.#exchange(ApiVersions, latest, request)).subarray(CORRELATION_ID_BYTES)
+    const isRefused = body.length >= 2 && body.readInt16BE(0) === ErrorCode.UNSUPPORTED_VERSION
+    if (!isRefused) return decode(ApiVersions.response, latest, body).apiKeys
+    return (await this.#request(ApiVersions, request, { version: fallbackVersionOf(body) })).apiKeys
   }
 
   #exchange<Request extends Fields, Response extends Fields>(
@@ -365,6 +365,15 @@ export class BrokerConnection {
     this.#waiting.clear()
     this.#onIdle()
     this.onClose(error)
+  }
+}
+
+/** Returns the version of ApiVersions to use after a refusal. Not every broker puts a list into that. */
+function fallbackVersionOf(refusal: Buffer): number {
+  try {
+    return new ApiRanges(decode(ApiVersions.response, 0, refusal).apiKeys).versionFor(ApiVersions) ?? 0
+  } catch {
+    return 0
   }
 }
 

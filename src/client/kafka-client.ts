@@ -35,6 +35,11 @@ export interface ClientOptions {
   /** The certificates for connections with TLS. Without them, connections are not encrypted. */
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
+  /**
+   * Whether the client asks for Loggerhead's own APIs, which is the default. Otherwise a broker treats it as
+   * any client of Kafka, and `loggerhead.kafka.version` applies to it.
+   */
+  includeOwnApis?: boolean | undefined
   /** Paces and limits decompression for a client that shares a broker's event loop. */
   decompressor?: Decompressor
   /**
@@ -304,12 +309,12 @@ export class KafkaClient {
 
   /** Opens a connection. `isDoubtful` says that the broker may require a login, so the client asks. */
   async #open(address: Address, isDoubtful: boolean): Promise<BrokerConnection> {
-    const { world, clientId = 'loggerhead', tls, waitsForStart = false } = this.#options
+    const { world, clientId = 'loggerhead', tls, includeOwnApis, waitsForStart = false } = this.#options
     const { timeoutMs } = this
     try {
       const connection = await BrokerConnection.open(
         address,
-        { world, clientId, timeoutMs, tls, login: this.#login },
+        { world, clientId, timeoutMs, tls, includeOwnApis, login: this.#login },
         this.#opening,
       )
       if (isDoubtful) await connection.requireNoLogin()

@@ -69,6 +69,8 @@ export function clientFor(options: ConnectOptions, world: ClientWorld): KafkaCli
       text => parseAddress(String(text)) ?? rejectArgument('a broker', text, 'host:port'),
     ),
     world,
+    // Applications also run against Apache Kafka, so their tests must get what `kafkaVersion` allows.
+    includeOwnApis: false,
     ...(clientId !== undefined && { clientId }),
     ...(timeoutMs !== undefined && { timeoutMs }),
     tls: tls ? tlsOf(tls === true ? {} : tls) : undefined,

@@ -6,7 +6,7 @@
  * group's settings then needs no right to alter them.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
+import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import { type AdminConfigChange, alterConfigs, describeConfigs } from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
@@ -26,10 +26,12 @@ export interface ShareStart {
 
 export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<void> {
   const { group, topics, from, config, allowCreate } = start
-  if (!(await client.retry(() => client.toAny())).supports(ShareGroupHeartbeat))
+  const broker = await client.retry(() => client.toAny())
+  // Kafka 4.1 lists version 1, but has share groups disabled by default, and cannot renew locks.
+  if (!broker.supports(ShareFetch) || broker.versionFor(ShareFetch) < 2)
     throw new KafkaError(
       'UNSUPPORTED_VERSION',
-      'this cluster has no share groups: upgrade its brokers, and then its features (loggerhead cluster upgrade)',
+      'this cluster lacks the share groups of Kafka 4.2: use Apache Kafka 4.2 or later, or Loggerhead without an older kafkaVersion (--kafka-version)',
     )
   for (const topic of topics) await requireNamedTopic(client, topic, allowCreate)
   const wanted = Object.entries({ ...config, ...(from && { [OFFSET_RESET]: resets[from] }) }).map(
