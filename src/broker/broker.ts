@@ -528,7 +528,7 @@ function contextOf(
     certificates,
     logLevels,
     audit,
-    apis: includeOwn => advertisedApis(handlers, context, includeOwn),
+    apis: (includeOwn, release) => advertisedApis(handlers, context, includeOwn, release),
     cluster,
     users,
     signedLogins: opened.signedLogins,
@@ -585,6 +585,11 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     readDocument,
     onClose: close => stops.push(close),
   })
+  const kafkaVersion = config.value('loggerhead.kafka.version')
+  const release =
+    kafkaVersion === null
+      ? undefined
+      : (await import('../protocol/kafka-releases.ts')).findKafkaRelease(kafkaVersion)
   const server = new SocketServer({
     config,
     clock,
@@ -598,6 +603,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     network,
     certificates: start.certificates.byListener,
     dispatcher,
+    release,
     pool,
     limiter,
     onBroken: error => reportBroken(start, error),

@@ -107,6 +107,10 @@ test.each([
     'loggerhead.s3.secret.key (--set) is not a setting, did you mean loggerhead.s3.secret.access.key?',
   ],
   [
+    ['start', '--kafka-version', '3.10'],
+    'loggerhead.kafka.version=3.10 (--kafka-version): must be a release of Apache Kafka: 2.8, 3.0 to 3.9, or 4.0 to 4.4, or a patch release such as 3.6.1',
+  ],
+  [
     ['start', '--disable', 'etcd'],
     'etcd is not a service: choose from console, events, files, http, kv, s3, schemas, volumes',
   ],

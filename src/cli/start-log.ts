@@ -43,6 +43,8 @@ export async function openLog({ pretty, json }: LogOptions, config: Config): Pro
 export function logNotices(config: Config, logger: Logger, { hasLocalNodes = false } = {}): void {
   for (const { level, text } of config.notices) logger[level]({ event: 'config' }, text)
   if (config.value('loggerhead.dev')) logger.warn({ event: 'dev' }, devWarning(config, hasLocalNodes))
+  const release = config.value('loggerhead.kafka.version')
+  if (release !== null) logger.info({ event: 'config' }, `clients get only the APIs of Kafka ${release}`)
 }
 
 function devWarning(config: Config, hasLocalNodes: boolean): string {

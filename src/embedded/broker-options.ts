@@ -7,6 +7,7 @@ import { formatAddress } from '../base/network.ts'
 import { allPorts, allSettings, closedPorts, type Services } from '../services/catalogue.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
 import { type Config, loadConfig } from '../settings/load.ts'
+import { loggerheadSettings } from '../settings/loggerhead-settings.ts'
 import { parseUsers } from '../settings/security/user-list.ts'
 import { fixedKeyOf } from './buckets.ts'
 import type { ClusterDeclaration } from './cluster-declaration.ts'
@@ -87,6 +88,12 @@ export interface BrokerOptions {
    * invalid declaration rejects with its line. The option turns on neither logins nor the authorizer.
    */
   apply?: string | ClusterDeclaration
+  /**
+   * The release of Apache Kafka that you run in production, from `'2.8'` on, such as `'3.6'` or `'3.6.1'`.
+   * Clients then get only its APIs and their versions, so a test fails if it needs a later feature. The
+   * helpers and the services still have everything. Settings and their defaults stay those of Loggerhead.
+   */
+  kafkaVersion?: string | undefined
   /** Settings with Kafka's names, such as `{ 'num.partitions': 3 }`. */
   config?: BrokerSettings
   /** Settings that Loggerhead does not know. They are reported to clients but have no effect. */
@@ -122,6 +129,7 @@ export const COMMON_OPTIONS: Record<Exclude<keyof BrokerOptions, 'host' | 'httpP
   console: true,
   topics: true,
   apply: true,
+  kafkaVersion: true,
   config: true,
   extraConfig: true,
   logLevel: true,
@@ -170,6 +178,17 @@ export function securityOf(
     'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512',
   }
   return { protocol: `SASL_${transport}`, settings: { ...certificate, ...logins } }
+}
+
+/** Returns the setting that the option `kafkaVersion` stands for. Throws if there is no such release. */
+export function releaseSettingsOf({ kafkaVersion }: BrokerOptions): Record<string, string> {
+  if (kafkaVersion === undefined) return {}
+  // As numbers, 4.0 would be 4, and 3.10 would be 3.1.
+  if (typeof kafkaVersion !== 'string') rejectArgument('kafkaVersion', kafkaVersion, "a string such as '3.6'")
+  const name = 'loggerhead.kafka.version'
+  const { parse, allowed } = loggerheadSettings[name]
+  if (!parse(kafkaVersion)) rejectArgument('kafkaVersion', kafkaVersion, allowed)
+  return { [name]: kafkaVersion }
 }
 
 /** The options that are `true`, `false` or a port. */
@@ -248,6 +267,7 @@ export function brokerConfigOf(
     ...closedPorts(services),
     ...serviceListenersOf(host, servicePortsOf(options)),
     ...fixedKeyOf(options, optionalPortOf(options, 's3')),
+    ...releaseSettingsOf(options),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
   }

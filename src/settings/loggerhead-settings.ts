@@ -159,6 +159,14 @@ export const loggerheadSettings = {
     internal: true,
     doc: 'Size of the journal in each data directory. A full journal forces a checkpoint.',
   }),
+  'loggerhead.kafka.version': string(null, {
+    // A test compares this with `protocol/kafka-releases`, which a broker loads only if the setting is used.
+    pattern: {
+      test: /^(2\.8|3\.\d|4\.[0-4])(\.\d{1,2})?$/,
+      allowed: 'a release of Apache Kafka: 2.8, 3.0 to 3.9, or 4.0 to 4.4, or a patch release such as 3.6.1',
+    },
+    doc: 'For tests: clients get only the APIs and versions of this release of Apache Kafka. Services and the loggerhead command keep all of them.',
+  }),
   'loggerhead.keys.count.ratio': double(0.01, {
     min: 0,
     max: 1,

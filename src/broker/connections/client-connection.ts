@@ -40,6 +40,7 @@ import type { RunQueue } from '../../base/scheduling/run-queue.ts'
 import { truncateName } from '../../protocol/errors.ts'
 import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
@@ -179,6 +180,7 @@ export class ClientConnection implements ClientSession, MonitoredConnection {
   readonly #mute: ConnectionMute
   isClosed = false
   software: ClientSoftware = UNKNOWN_SOFTWARE
+  release: KafkaRelease | undefined
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined
   #isAdmitted: boolean

@@ -18,6 +18,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import type { ListenerTls } from '../../certificates/listener-tls.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import { type ListenerConfig, SERVICE_LISTENER } from '../../settings/listeners.ts'
@@ -57,6 +58,8 @@ export interface SocketServerOptions extends ClientMemory {
   /** The certificates of the listeners with TLS, by their names. */
   certificates?: ReadonlyMap<string, ListenerTls>
   dispatcher: Dispatcher
+  /** The release of Apache Kafka to which the clients of the listeners are limited. */
+  release?: KafkaRelease | undefined
   /** Creates the gates of connections to listeners with logins. */
   logins: BrokerAuthenticator
   pool: BufferPool
@@ -234,6 +237,7 @@ export class SocketServer {
       advertised: announcedAddress(listener, config, connection.local),
       onSettled: leave,
     })
+    client.release = this.#options.release
     return { secured: () => this.#nameUser(client, connection, listener), ...eventsOf(client) }
   }
 

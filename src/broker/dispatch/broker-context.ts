@@ -11,6 +11,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 import type { ApiVersion } from '../../protocol/messages/api-versions.ts'
 import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
 import type { BrokerServices } from '../../protocol/messages/describe-services.ts'
@@ -48,7 +49,7 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly certificates: Pick<Certificates, 'renewer' | 'all' | 'byListener' | 'byPort' | 'lend' | 'run'>
   readonly logLevels: LogLevels
   /** Returns the APIs that ApiVersions currently lists. */
-  readonly apis: (includeOwn?: boolean) => readonly ApiVersion[]
+  readonly apis: (includeOwn?: boolean, release?: KafkaRelease) => readonly ApiVersion[]
   readonly tokens: DelegationTokenIssuer
   readonly users: Users
   readonly signedLogins: SignedLogins

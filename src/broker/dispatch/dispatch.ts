@@ -5,13 +5,16 @@
  * version is not supported, or the body is malformed. ApiVersions is the exception. If a client requests an
  * unsupported version of ApiVersions, it gets UNSUPPORTED_VERSION in the format of version 0. So a newer
  * client learns which versions the broker supports.
+ *
+ * If a client is limited to a release of Apache Kafka, the same happens to whatever that release lacks.
  */
 
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { decodeLeading } from '../../protocol/codec.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { encodeResponse, readRequestHeader } from '../../protocol/header.ts'
+import { ErrorCode, truncateName } from '../../protocol/errors.ts'
+import { encodeResponse, type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 import { type ApiVersion, ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { DECODE_LIMITS, type DecodeLimits, Reader } from '../../protocol/reader.ts'
 import { isOwnApi } from '../../protocol/schema.ts'
@@ -113,8 +116,10 @@ export class Dispatcher implements RequestDispatcher {
     session.usage?.recordRequest(clientId, frame.length)
     const handler = this.#handlers[apiKey]
     if (!handler) throw new RefusedRequest(`API key ${apiKey} is not served`)
+    const refusal = session.release && this.#refuseOutside(session.release, handler, header, frame, session)
+    if (refusal) return refusal
     if (apiVersion < handler.refusedBelow || apiVersion > handler.versions[1]) {
-      if (handler.api.key === ApiVersions.key) return this.#refuseApiVersions(correlationId)
+      if (handler.api.key === ApiVersions.key) return refuseApiVersions(correlationId, this.#broker.apis())
       throw new RefusedRequest(`${handler.api.name} version ${apiVersion} is not served`)
     }
     return handler.serve(reader, {
@@ -143,10 +148,35 @@ export class Dispatcher implements RequestDispatcher {
     return encodeResponse(api, version, correlationId, refuseAll(api, request, { version }, error))
   }
 
-  #refuseApiVersions(correlationId: number): EncodedResponse {
-    const response = { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys: this.#broker.apis() }
-    return encodeResponse(ApiVersions, 0, correlationId, response)
+  /** Refuses a request as the release does, with a response or by throwing. Returns null if it serves it. */
+  #refuseOutside(
+    release: KafkaRelease,
+    { api }: KafkaHandler,
+    { apiVersion, correlationId, clientId }: ReceivedHeader,
+    frame: Buffer,
+    { clientHost, usage }: ClientSession,
+  ): EncodedResponse {
+    const versions = release.apis.get(api.name)
+    const isListed = versions !== undefined && apiVersion >= versions[0] && apiVersion <= versions[1]
+    if (isListed && !release.disabled.has(api.name)) return null
+    if (api.key === ApiVersions.key) {
+      const apiKeys = this.#broker.apis(false, release).filter(({ apiKey }) => apiKey === api.key)
+      return refuseApiVersions(correlationId, apiKeys)
+    }
+    const kafka = `Kafka ${release.name} (loggerhead.kafka.version)`
+    if (!versions) throw new RefusedRequest(`${kafka} has no ${api.name}`)
+    if (!isListed) throw new RefusedRequest(`${kafka} has no version ${apiVersion} of ${api.name}`)
+    const errorCode = ErrorCode.UNSUPPORTED_VERSION
+    const errorMessage = `${kafka} has ${api.name} disabled by default`
+    const client = { client: clientHost, clientId: truncateName(clientId ?? '') }
+    this.#broker.logger.limited(errorMessage, { event: 'api-disabled', ...client }, errorMessage)
+    usage?.recordError(api.name, errorCode, undefined)
+    return this.refuse(frame, { errorCode, errorMessage })
   }
+}
+
+function refuseApiVersions(correlationId: number, apiKeys: readonly ApiVersion[]): EncodedResponse {
+  return encodeResponse(ApiVersions, 0, correlationId, { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys })
 }
 
 /** Returns the APIs that ApiVersions currently lists, in the order of their keys. */
@@ -154,9 +184,15 @@ export function advertisedApis(
   handlers: readonly KafkaHandler[],
   broker: BrokerContext,
   includeOwn = false,
+  release?: KafkaRelease,
 ): ApiVersion[] {
   return handlers
     .filter(({ api, isAdvertised }) => isAdvertised(broker) && (includeOwn || !isOwnApi(api)))
-    .map(({ api, versions }) => ({ apiKey: api.key, minVersion: versions[0], maxVersion: versions[1] }))
+    .flatMap(({ api, versions }) => {
+      const limits = release ? release.apis.get(api.name) : versions
+      if (!limits) return []
+      const [minVersion, maxVersion] = [Math.max(versions[0], limits[0]), Math.min(versions[1], limits[1])]
+      return { apiKey: api.key, minVersion, maxVersion }
+    })
     .sort((a, b) => a.apiKey - b.apiKey)
 }

@@ -9,6 +9,9 @@
  *
  * From v5, a client may name the cluster and the node that it expects. If its metadata is out of date and the
  * address now belongs to another broker, it learns so before it sends anything else (KIP-1242).
+ *
+ * A client that asks for Loggerhead's own APIs is not one of Kafka's, so `loggerhead.kafka.version` no longer
+ * limits its connection.
  */
 import { ErrorCode, truncateName } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -34,10 +37,11 @@ export const apiVersions: KafkaHandler = handler(ApiVersions, {
         version: truncateName(request.clientSoftwareVersion),
       }
     }
+    if (request.includeOwnApis) session.release = undefined
     return {
       errorCode: ErrorCode.NONE,
-      apiKeys: broker.apis(request.includeOwnApis),
-      ...describeFeatures(broker.cluster),
+      apiKeys: broker.apis(request.includeOwnApis, session.release),
+      ...describeFeatures(broker.cluster, session.release),
     }
   },
 })

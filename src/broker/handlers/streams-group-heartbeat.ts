@@ -5,6 +5,7 @@
 import { BLANK_STREAMS_RESPONSE } from '../../coordinator/groups/streams/streams-requests.ts'
 import { type StreamsInternalTopic, topologyTopicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
+import { StreamsGroupTopologyDescriptionUpdate } from '../../protocol/messages/streams-group-topology-description-update.ts'
 import { handler } from '../dispatch/handler.ts'
 import {
   createInternalTopics,
@@ -23,11 +24,13 @@ export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
     try {
       requireHeartbeatRights(context, 'streams', request.topology ? topologyTopicsOf(request.topology) : [])
       broker.consumerObserver?.onHeartbeat(context, request.groupId, request.activeTasks)
-      return await broker.groups.streamsHeartbeat(request, {
+      const response = await broker.groups.streamsHeartbeat(request, {
         ...groupContextOf(context),
         createTopics: (topics: readonly StreamsInternalTopic[]) => createInternalTopics(context, topics),
         isReserved: (topic: string) => broker.internalTopics.find(topic) !== undefined,
       })
+      const mayDescribe = !context.session.release?.disabled.has(StreamsGroupTopologyDescriptionUpdate.name)
+      return mayDescribe ? response : { ...response, topologyDescriptionRequired: false }
     } catch (error) {
       return { ...BLANK_STREAMS_RESPONSE, ...heartbeatErrorOf(error, request, context) }
     }

@@ -13,6 +13,7 @@
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 
 /** The level of `metadata.version` in Kafka 4.4, where it is called 4.4-IV2. */
 const METADATA_LEVEL = 33
@@ -42,9 +43,11 @@ function fixed(name: string, level: number): Feature {
   return { name, minVersion: level, maxVersion: level, finalized: level }
 }
 
-/** Returns the fields of the ApiVersions response that describe features. */
-export function describeFeatures(cluster: Cluster) {
-  const features = featuresIn(cluster)
+/** Returns the fields of the ApiVersions response that describe features: ours, or those of `release`. */
+export function describeFeatures(cluster: Cluster, release?: KafkaRelease) {
+  const features = release
+    ? Array.from(release.features, ([name, level]) => fixed(name, level))
+    : featuresIn(cluster)
   return {
     supportedFeatures: features.map(({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion })),
     // Clients keep the levels with the highest epoch. Ours changes only when it is raised.

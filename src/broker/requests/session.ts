@@ -1,6 +1,7 @@
 /** Defines a client's connection and its identity, as the code that serves its requests sees them. */
 
 import type { Address } from '../../base/network.ts'
+import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
 import type { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import type { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
@@ -48,6 +49,11 @@ export interface ClientSession {
   readonly clientPort: number
   /** The name and version that the client sent in ApiVersions (KIP-511), or `unknown` if it sent none. */
   software: ClientSoftware
+  /**
+   * The release of Apache Kafka to which the client is limited (`loggerhead.kafka.version`). Never set for
+   * brokers and services. Loggerhead's own command lifts it with ApiVersions.
+   */
+  release?: KafkaRelease | undefined
   /**
    * The time between the first two requests. Clients wait for the response to ApiVersions, and then go on at
    * once, so this estimates the round trip. Missing before the second request.

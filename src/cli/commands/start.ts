@@ -36,6 +36,7 @@ interface StartOptions extends ConfigOptions, LogOptions, RootOptions {
   nodes?: string
   workers?: string
   apply?: string
+  kafkaVersion?: string
   tls?: boolean
   detach?: boolean
   logFile?: string
@@ -79,6 +80,7 @@ Examples:
   loggerhead start --tls
   loggerhead start --enable s3 --disable kv,schemas
   loggerhead start --apply cluster.yaml
+  loggerhead start --dev --kafka-version 3.6
   loggerhead start --host 0.0.0.0 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   KAFKA_LOG_RETENTION_HOURS=24 loggerhead start --config server.properties`
 
@@ -91,6 +93,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
     .option('--workers <count>', 'use this many cores: one broker for each, with ids and ports that count up')
     .option('--apply <file>', 'create the topics, schemas, users and ACLs of this file that are missing')
+    .option('--kafka-version <release>', 'give clients only the APIs of this Apache Kafka, such as 3.6')
     .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
     .option('--detach', 'run in the background, and return when clients can connect')
     .option(
@@ -108,9 +111,11 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--shared-http-port <port>').hideHelp().argParser(Number))
     .addOption(new Option('--demo-node').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
-    .action(async ({ apply, ...given }: StartOptions) => {
-      const options =
-        apply === undefined ? given : withSettings(given, { 'loggerhead.apply.file': apply }, '--apply')
+    .action(async ({ apply, kafkaVersion, ...given }: StartOptions) => {
+      let options = given
+      if (apply !== undefined) options = withSettings(options, { 'loggerhead.apply.file': apply }, '--apply')
+      if (kafkaVersion !== undefined)
+        options = withSettings(options, { 'loggerhead.kafka.version': kafkaVersion }, '--kafka-version')
       const { nodes, workers, detach, detached, logFile, timeout } = options
       if (nodes !== undefined && workers !== undefined)
         throw new UsageError(

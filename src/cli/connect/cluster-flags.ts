@@ -28,6 +28,8 @@ export interface ClusterFlags extends ConnectFlags {
   json?: boolean
   /** The name with which the command introduces itself. No option sets it. */
   clientId?: string
+  /** See `ClientOptions`. No option sets it. */
+  includeOwnApis?: boolean
 }
 
 /** The part of a terminal that a connection needs. */
@@ -88,6 +90,7 @@ export async function clientProvider(
   const clientOptions = {
     ...(await clientOptionsFrom(await settingsFor(options, terminal), terminal, patience)),
     ...(options.clientId !== undefined && { clientId: options.clientId }),
+    includeOwnApis: options.includeOwnApis,
   }
   return async <T>(use: (client: KafkaClient) => Promise<T>): Promise<T> => {
     const client = new KafkaClient(clientOptions)

@@ -19,7 +19,10 @@ const SHORT_OPTIONS = { '-b': '--bootstrap-server', '-c': '--command-config', '-
 export const kafkaBrokerApiVersions: KafkaTool = {
   command: 'cluster info',
   options: CONNECTION_OPTIONS,
-  actions: { '': { run: tool => tool.withClient(client => printApiVersions(tool, client)) } },
+  actions: {
+    // It shows what Kafka's clients get, which `loggerhead.kafka.version` may limit.
+    '': { run: tool => tool.withClient(client => printApiVersions(tool, client), { includeOwnApis: false }) },
+  },
 }
 
 export const kafkaCluster: KafkaTool = {

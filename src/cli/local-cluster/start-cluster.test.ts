@@ -119,6 +119,28 @@ test('runs three nodes, says once that all are ready, and starts a killed one ag
   expect(command.errors).toBe('')
 })
 
+test('--kafka-version limits the clients of every node, but not the command', async () => {
+  const ports = ['--port', '0', '--disable', 'http']
+  const command = new Command(
+    '--nodes',
+    '3',
+    '--kafka-version',
+    '2.8',
+    ...ports,
+    '--data',
+    join(folder, 'old'),
+  )
+  const { host, port } = (await command.find('ready')).listeners![0]!
+  expect(command.lines.filter(line => line.includes('only the APIs of Kafka 2.8'))).toHaveLength(1)
+  const address = `${host}:${port}`
+  const listing = ['kafka-tool', 'kafka-broker-api-versions', '--bootstrap-server', address]
+  const limits = async () => (await runCommand(listing)).lines.filter(line => line.includes('\tFetch(1)'))
+  await expect.poll(limits, { timeout: 10_000 }).toEqual(Array(3).fill('\tFetch(1): 4 to 12 [usable: 12],'))
+  expect(await runCommand(['transaction', 'list', '-b', address])).toMatchObject({ code: 0 })
+  command.child.kill('SIGTERM')
+  expect(await command.exit).toEqual([0, null])
+})
+
 test('a node that has lost the only copy of a partition is not ready until the operator allows it', async () => {
   const data = join(folder, 'emptied')
   const command = new Command('--nodes', '3', '--port', '0', '--disable', 'http', '--data', data)
