@@ -269,3 +269,10 @@ test('the settings of a topic and of a worker may have units, and are stored wit
   expect(await changedOf('topic', 'mails')).toContainEqual(expect.objectContaining({ value: '604800000' }))
   expect(await changedOf('group', 'mailer')).toContainEqual(expect.objectContaining({ value: '20000' }))
 })
+
+test('a promotion on a Kafka without the transactions that it needs says so', async () => {
+  await using broker = await createBroker({ kafkaVersion: '3.9' })
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  const { id } = await mails.add({ delayMs: 60_000 })
+  await expect(mails.promote(id)).rejects.toThrow('require Kafka 4.0 or later')
+})

@@ -5,6 +5,7 @@
  * `open` fences all earlier producers with the same transactional id, and aborts their open transaction.
  * After an error, the caller may only `abort`. If that fails too, it must open a new producer.
  */
+import { KafkaError } from '../../protocol/errors.ts'
 import { EndTxn } from '../../protocol/messages/end-txn.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { TxnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
@@ -21,6 +22,8 @@ export interface TransactionalProducerOptions extends Pick<ProducerOptions, 'bat
 
 type Identity = NonNullable<ProducerOptions['transaction']>
 
+/** The first version of EndTxn whose response has the next epoch. */
+const END_TXN_WITH_EPOCH = 5
 const errorIn = ({ errorCode }: { errorCode: number }) => errorOf(errorCode)
 
 export class TransactionalProducer {
@@ -35,6 +38,8 @@ export class TransactionalProducer {
     options: TransactionalProducerOptions,
   ): Promise<TransactionalProducer> {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = options
+    if ((await client.retry(() => client.toAny())).versionFor(EndTxn) < END_TXN_WITH_EPOCH)
+      throw new KafkaError('UNSUPPORTED_VERSION', 'these transactions require Kafka 4.0 or later (KIP-890)')
     const request = { transactionalId, transactionTimeoutMs }
     const response = await client.askCoordinator({ transactionalId }, InitProducerId, request, errorIn)
     const { producerId, producerEpoch } = response
