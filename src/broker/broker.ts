@@ -536,6 +536,7 @@ function contextOf(
     tokens,
     directories,
     space: housekeeping.space,
+    retention: housekeeping.retention,
     cleaner: housekeeping.cleaner,
     ...owners,
     fetchSessions: new FetchSessions(sessionsMax, clock, random),

@@ -93,6 +93,35 @@ export interface Contents extends Waits {
    */
   produce(topic: string, record: NewRecord): Promise<RecordMetadata>
   produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
+  /**
+   * Compacts a topic now, up to its last record, and resolves when consumers see the result. A tombstone
+   * stays for `delete.retention.ms` after the first compaction. Compaction ends at the first open
+   * transaction, and at the first batch that is younger than `min.compaction.lag.ms`. Throws a `KafkaError`
+   * if the topic does not exist, is internal or tiered, or lacks `compact` in its `cleanup.policy`.
+   *
+   * @example
+   * ```ts
+   * await broker.createTopic('prices', { config: { 'cleanup.policy': ['compact'] } })
+   * await broker.produce('prices', [{ key: 'tea', value: '3' }, { key: 'tea', value: '4' }])
+   * await broker.compact('prices')
+   * await broker.records('prices') // [{ offset: 1, key: 'tea', value: '4', … }]
+   * ```
+   */
+  compact(topic: string): Promise<void>
+  /**
+   * Deletes the oldest records of each partition now, as far as `retention.ms` or `retention.bytes` allows,
+   * and resolves when consumers see the result. The age of a record is that of its timestamp. Throws a
+   * `KafkaError` if the topic does not exist, is internal, or lacks `delete` in its `cleanup.policy`.
+   *
+   * @example
+   * ```ts
+   * await broker.createTopic('clicks', { config: { 'retention.ms': 60_000 } })
+   * await broker.produce('clicks', [{ value: 'old', timestamp: Date.now() - 61_000 }, { value: 'new' }])
+   * await broker.applyRetention('clicks')
+   * await broker.records('clicks') // [{ offset: 1, value: 'new', … }]
+   * ```
+   */
+  applyRetention(topic: string): Promise<void>
 
   /** Returns all groups, sorted by id. */
   groups(): Promise<GroupView[]>
@@ -206,6 +235,14 @@ export class LiveContents implements Contents {
   async produce(topic: string, records: NewRecord | readonly NewRecord[]): Promise<unknown> {
     const places = await appendRecords(this.nodes, topic, [records].flat())
     return Array.isArray(records) ? places : places[0]
+  }
+
+  async compact(topic: string): Promise<void> {
+    return (await import('./cleanup.ts')).compactTopic(this.nodes, topic)
+  }
+
+  async applyRetention(topic: string): Promise<void> {
+    return (await import('./cleanup.ts')).applyRetention(this.nodes, topic)
   }
 
   groups(): Promise<GroupView[]> {

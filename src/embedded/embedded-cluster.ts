@@ -155,7 +155,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #resets: Resets
   readonly #outages: Outages
   readonly #keepsData: boolean
-  readonly #cut = new Set<number>()
+  readonly #cut: Set<number>
   readonly #balancers: LoadBalancer[] = []
   readonly #urls: LiveBroker['urls'] = {}
   #isClosed = false
@@ -168,7 +168,10 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   ) {
     const { clock, logger } = world
     const members = new Map<number, EmbeddedNode>()
-    super(new LiveNodes(world, () => [...members.values()].flatMap(({ running }) => running ?? [])))
+    const cut = new Set<number>()
+    const running = () => [...members.values()].flatMap(member => member.running ?? [])
+    super(new LiveNodes(world, running, id => cut.has(id)))
+    this.#cut = cut
     const nodeIds = nodeIdsOf(options)
     this.#clock = clock
     this.#peers = new MemoryNetwork({ clock })

@@ -32,6 +32,11 @@ export interface LedPartition {
   readonly context: BrokerContext
 }
 
+/** A partition on one of the brokers that run. */
+export interface LiveReplica extends LedPartition {
+  readonly node: LiveNode
+}
+
 /** Errors that a cluster usually overcomes by itself, because another broker takes over. */
 const TEMPORARY: ReadonlySet<ErrorName> = new Set([
   'COORDINATOR_LOAD_IN_PROGRESS',
@@ -52,9 +57,15 @@ export class LiveNodes {
   readonly consumers = new ConsumerActivity()
   readonly pastTopics = new PastTopics()
   readonly #running: () => readonly LiveNode[]
+  readonly #isCutOff: (nodeId: number) => boolean
 
   /** `running` returns the brokers that run now. The clock must go on when a broker is killed. */
-  constructor({ clock, random }: { clock: Clock; random: Random }, running: () => readonly LiveNode[]) {
+  constructor(
+    { clock, random }: { clock: Clock; random: Random },
+    running: () => readonly LiveNode[],
+    isCutOff: (nodeId: number) => boolean = () => false,
+  ) {
+    this.#isCutOff = isCutOff
     this.clock = clock
     this.random = random
     this.#running = running
@@ -135,6 +146,16 @@ export class LiveNodes {
     return (leaderAmong(replicas) ?? furthest)?.partition
   }
 
+  /** Returns whether a broker still runs, and is not cut off from the others. */
+  isReachable(node: LiveNode): boolean {
+    const { context } = node
+    return this.#running().some(one => one.context === context) && !this.#isCutOff(context.cluster.nodeId)
+  }
+
+  reachableReplicasOf(topic: TopicImage, index: number): LiveReplica[] {
+    return this.#replicasOf(topic, index).filter(({ node }) => this.isReachable(node))
+  }
+
   /** Returns the id of the broker that leads a partition, or undefined if none does. */
   leaderOf(topic: TopicImage, index: number): number | undefined {
     return leaderAmong(this.#replicasOf(topic, index))?.context.cluster.nodeId
@@ -172,7 +193,7 @@ export class LiveNodes {
     return others.reduce((newest, node) => (replayed(node) > replayed(newest) ? node : newest), first)
   }
 
-  #replicasOf({ topicId }: { topicId: string }, index: number): (LedPartition & { node: LiveNode })[] {
+  #replicasOf({ topicId }: { topicId: string }, index: number): LiveReplica[] {
     return this.#running().flatMap(node => {
       const { context } = node
       const partition = context.cluster.partitions.findById(topicId, index)

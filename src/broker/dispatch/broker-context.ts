@@ -24,6 +24,7 @@ import type { StateMachines } from '../../state-machines/state-machines.ts'
 import type { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
 import type { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { RetentionEnforcer } from '../../storage/directory/retention-enforcer.ts'
 import type { ArchiverScheduler } from '../../tiering/leader/archiver-scheduler.ts'
 import type { RemoteLogReader } from '../../tiering/leader/remote-log-reader.ts'
 import type { SnapshotParticipant } from '../../tiering/snapshot-participant.ts'
@@ -55,7 +56,8 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly signedLogins: SignedLogins
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpaceMonitor
-  readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
+  readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake' | 'cleanNow'>
+  readonly retention: Pick<RetentionEnforcer, 'runOn'>
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   /** Connects transactions with the partitions in which they write. */

@@ -56,6 +56,8 @@ const COMMON: Omit<Members<EmbeddedBroker | EmbeddedCluster>, 'env'> = {
   deleteTopic: ['async'],
   records: ['async'],
   produce: ['async'],
+  compact: ['async'],
+  applyRetention: ['async'],
   groups: ['async'],
   group: ['async'],
   expireMember: ['async'],

@@ -50,6 +50,19 @@ describe('a broker with a control port', options, () => {
       expect(await ann.fetch(1)).toEqual({ 0: 2 })
     })
 
+    test('compacts a topic, and applies its retention', async () => {
+      await broker.createTopic('prices', { config: { 'cleanup.policy': ['compact', 'delete'] } })
+      await broker.produce('prices', [
+        { key: 'milk', value: '1', timestamp: 1 },
+        { key: 'tea' },
+        { key: 'tea', value: '3' },
+      ])
+      await broker.compact('prices')
+      await broker.applyRetention('prices')
+      expect(await broker.records('prices')).toMatchObject([{ offset: 2 }])
+      await expect(broker.compact('orders')).rejects.toMatchObject({ error: 'POLICY_VIOLATION' })
+    })
+
     test('carries out calls in their order, and waits while the timers are faked', async () => {
       vi.useFakeTimers()
       onTestFinished(() => void vi.useRealTimers())

@@ -11,15 +11,17 @@
  *   the cleaner logs this once, and skips the log until it is repaired, or until the next start.
  * - On a full disk, a compacted log does not wait for its dirty ratio, nor for the end of its active segment.
  * - The cleaner works for `SLICE_MS` milliseconds at a time, and then rests twice as long. It therefore never
- *   takes more than a third of the event loop's time.
+ *   takes more than a third of the event loop's time, except in `cleanNow`, for which a test waits.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
-import { BATCH_HEADER_BYTES, maxTimestampOf } from '../../protocol/record-batch.ts'
-import { type CleaningResult, cleanLog } from '../log/compaction/cleaner-run.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { BATCH_HEADER_BYTES, baseOffsetOf, isControl, maxTimestampOf } from '../../protocol/record-batch.ts'
+import { type CleaningOptions, type CleaningResult, cleanLog } from '../log/compaction/cleaner-run.ts'
 import {
   type CleaningPlan,
   isDueForCleaning,
@@ -115,6 +117,8 @@ export class LogCleaner {
   readonly #rolledAt = new WeakMap<PartitionLog, number>()
   readonly #firstTimestamps = new WeakMap<LogSegment, number>()
   #task: BackgroundTask | undefined
+  /** A plan holds only until another round merges the segments. */
+  readonly #rounds = new Semaphore(1)
   #running: Promise<boolean> | undefined
   #isClosed = false
   #endRest = () => {}
@@ -145,17 +149,61 @@ export class LogCleaner {
    */
   run(): Promise<boolean> {
     if (this.#isClosed) return Promise.resolve(false)
-    this.#running ??= this.#runOnce().finally(() => {
-      this.#running = undefined
-    })
+    this.#running ??= this.#rounds
+      .run(() => this.#runOnce())
+      .finally(() => {
+        this.#running = undefined
+      })
     return this.#running
+  }
+
+  /**
+   * Compacts the closed segments of a log without rests, whatever its dirty ratio, and also removes the
+   * tombstones that are due. It ends at `endOffset`, which must not be above the last stable offset, or at
+   * the first batch that is too young. `floor` takes the place of `floorOf`. Rejects if that is impossible.
+   */
+  cleanNow(log: PartitionLog, { endOffset, floor }: { endOffset: number; floor: number }): Promise<void> {
+    const { directories, clock, time } = this.#options
+    const { minCompactionLagMs } = log.settings
+    const isYoung = (buffer: Buffer, at: number) =>
+      minCompactionLagMs > 0 &&
+      !isControl(buffer, at) &&
+      time.ageOf(maxTimestampOf(buffer, at)) < minCompactionLagMs
+    const endsBefore = (buffer: Buffer, at: number) =>
+      baseOffsetOf(buffer, at) >= endOffset || isYoung(buffer, at)
+    const work = new SchedulingGroup(clock, 'background')
+    return this.#rounds.run(async () => {
+      // The last round finds no new keys. With `delete.retention.ms` of 0, it still removes tombstones.
+      for (let before = -1; log.cleanedTo > before && log.segments.length > 1; ) {
+        before = log.cleanedTo
+        log.requireUsable()
+        if (log.isPinned) throw new Error(`${log.folder} cannot be compacted while it is being copied`)
+        const directory = directories.find(({ root }) => root === log.root)!
+        const plan = {
+          dirtyFrom: Math.max(log.startOffset, log.cleanedTo),
+          dirtyTo: log.committedPlace.segment,
+        }
+        time.read()
+        await log.takeTurn(() =>
+          this.#clean({ log, directory }, (environment, options) =>
+            this.#compact(log, environment, {
+              ...options,
+              plan,
+              floor,
+              endsBefore,
+              pause: () => work.pause(),
+            }),
+          ),
+        )
+      }
+    })
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
     this.#task?.stop()
     this.#endRest() // its timer does not keep the process alive
-    await this.#running?.catch(() => {})
+    await this.#rounds.run(async () => {})
   }
 
   async #runOnce(): Promise<boolean> {
@@ -178,25 +226,31 @@ export class LogCleaner {
     }
     const candidate = pickDirtiest(due)
     if (!candidate) return hasCollected
+    return this.#try(candidate, (environment, options) =>
+      this.#compact(candidate.log, environment, { ...options, plan: candidate }),
+    )
+  }
+
+  async #compact(
+    log: PartitionLog,
+    environment: LogEnvironment,
+    options: Omit<CleaningOptions, 'keys' | 'nowMs' | 'ageOf'>,
+  ): Promise<CleaningResult> {
     const { clock, time } = this.#options
-    return this.#try(candidate, async (environment, options) => {
-      const { log } = candidate
-      const repaired = log.damagedSegments.whenRepaired()
-      const cleaned = await cleanLog(log, environment, {
-        ...options,
-        plan: candidate,
-        keys: new OffsetMap(this.keyBytesMax),
-        // Timestamps in the log come from the wall clock, even if this clock may be wrong. `ageOf` corrects
-        // the error when it computes the age of a timestamp.
-        nowMs: clock.wall(),
-        ageOf: time.ageOf,
-      })
-      if (repaired) {
-        this.#pastDamage.set(log, cleaned.cleanedTo)
-        void repaired.then(() => this.#pastDamage.delete(log))
-      }
-      return cleaned
+    const repaired = log.damagedSegments.whenRepaired()
+    const cleaned = await cleanLog(log, environment, {
+      ...options,
+      keys: new OffsetMap(this.keyBytesMax),
+      // Timestamps in the log come from the wall clock, even if this clock may be wrong. `ageOf` corrects
+      // the error when it computes the age of a timestamp.
+      nowMs: clock.wall(),
+      ageOf: time.ageOf,
     })
+    if (repaired) {
+      this.#pastDamage.set(log, cleaned.cleanedTo)
+      void repaired.then(() => this.#pastDamage.delete(log))
+    }
+    return cleaned
   }
 
   /** Producers are refused, so the active segment would never end, and its tombstones never take effect. */

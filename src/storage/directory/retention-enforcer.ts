@@ -83,11 +83,13 @@ export class RetentionEnforcer {
    * `urgent` means that the disk is nearly full.
    */
   run({ urgent = false } = {}): Promise<void> {
-    if (this.#isClosed) return Promise.resolve()
-    this.#running ??= this.#runOnce(urgent).finally(() => {
-      this.#running = undefined
-    })
-    return this.#running
+    return this.#begin(urgent)
+  }
+
+  /** Runs a round for one log, after the round that is in progress. */
+  async runOn(log: PartitionLog): Promise<void> {
+    while (this.#running) await this.#running
+    return this.#begin(false, log)
   }
 
   /** Tells what the next round will do with a log. Changes nothing. */
@@ -113,14 +115,23 @@ export class RetentionEnforcer {
     await this.#running?.catch(() => {})
   }
 
-  async #runOnce(urgent: boolean): Promise<void> {
+  #begin(urgent: boolean, only?: PartitionLog): Promise<void> {
+    if (this.#isClosed) return Promise.resolve()
+    this.#running ??= this.#runOnce(urgent, only).finally(() => {
+      this.#running = undefined
+    })
+    return this.#running
+  }
+
+  async #runOnce(urgent: boolean, only: PartitionLog | undefined): Promise<void> {
     this.#options.time.read()
     const { needsSaving } = this.#options.time
     if (urgent) await this.#removeAtOnce()
     for (const directory of this.#options.directories) {
       if (this.#isClosed || directory.isOffline) continue
       try {
-        await this.#runDirectory(directory, urgent)
+        const logs = [...directory.logs].filter(log => !only || log === only)
+        await this.#runDirectory(directory, logs, urgent)
         if (needsSaving && !this.#isClosed) await directory.checkpoint()
       } catch (error) {
         this.#report(directory, error)
@@ -128,11 +139,15 @@ export class RetentionEnforcer {
     }
   }
 
-  async #runDirectory(directory: LogDirectory, urgent: boolean): Promise<void> {
+  async #runDirectory(
+    directory: LogDirectory,
+    logs: readonly PartitionLog[],
+    urgent: boolean,
+  ): Promise<void> {
     const { clock } = this.#options
     const withSegmentsToGo: PartitionLog[] = []
     const work = new SchedulingGroup(clock, 'background')
-    for (const log of [...directory.logs]) {
+    for (const log of logs) {
       if (this.#isClosed) return
       if (log.damage || log.isClosed || log.isPinned) continue
       try {

@@ -68,7 +68,7 @@ async function findExpiredBelow(
 ): Promise<SegmentExpiry> {
   const { segments } = log
   let startOffset = log.startOffset
-  let surplus = surplusBytes(log, bytesMax)
+  let surplus = surplusBytes(log.sizeBytes, bytesMax)
   for (const [i, segment] of [...segments].entries()) {
     const isActive = i === segments.length - 1
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
@@ -88,11 +88,47 @@ async function findExpiredBelow(
   return { startOffset, needsRoll: false }
 }
 
+/** A part of a partition that expires as a whole. */
+export interface Expirable {
+  readonly endOffset: number
+  readonly bytes: number
+  /** The timestamp from which its age counts. */
+  readonly retainedFromMs: number
+}
+
+/** Applies the same rules to other parts than segments, such as the pieces in a bucket. */
+export class RetentionScan {
+  /** The start of the partition without the parts that have expired so far. */
+  startOffset: number
+  readonly #isOld: (timestampMs: number) => boolean
+  #surplus: number
+
+  /** `bytes` is the size of all parts together. */
+  constructor(
+    { retentionMs, retentionBytes }: LogSettings,
+    startOffset: number,
+    bytes: number,
+    ageOf: AgeOf,
+  ) {
+    this.startOffset = startOffset
+    this.#isOld = timestampMs => retentionMs >= 0 && ageOf(timestampMs) > retentionMs
+    this.#surplus = surplusBytes(bytes, retentionBytes)
+  }
+
+  /** Takes the next part, oldest first. The caller must stop at the first one that stays. */
+  readonly expires = ({ endOffset, bytes, retainedFromMs }: Expirable): boolean => {
+    if (endOffset > this.startOffset && this.#surplus < bytes && !this.#isOld(retainedFromMs)) return false
+    this.#surplus -= bytes
+    this.startOffset = Math.max(this.startOffset, endOffset)
+    return true
+  }
+}
+
 /**
  * Returns the number of bytes by which the log exceeds `retention.bytes`. The number is negative if the log
  * is smaller, or if there is no limit.
  */
-function surplusBytes({ sizeBytes }: PartitionLog, retentionBytes: number): number {
+function surplusBytes(sizeBytes: number, retentionBytes: number): number {
   const isBounded = retentionBytes >= 0 && Number.isFinite(retentionBytes)
   return isBounded ? sizeBytes - retentionBytes : Number.NEGATIVE_INFINITY
 }

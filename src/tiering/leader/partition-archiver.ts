@@ -26,6 +26,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionTier } from '../../cluster/partitions/partition-tier.ts'
+import type { Expirable } from '../../storage/log/retention.ts'
 import { DeleteDelay } from '../format/delete-delay.ts'
 import { isPage, joinSpans, type ManifestSpan, type RemoteManifest, spansOf } from '../format/manifest.ts'
 import { ManifestBuilder } from '../format/manifest-builder.ts'
@@ -39,7 +40,7 @@ import { ownHistory } from './own-history.ts'
 import type { BatchProposal } from './round-slots.ts'
 import type { TierContext } from './tier-context.ts'
 import { originOf, tierRecordOf } from './tier-record-of.ts'
-import { type Expirable, findRetentionStart } from './total-retention.ts'
+import { findRetentionStart } from './total-retention.ts'
 
 const DAY_MS = 86_400_000
 /** A backlog becomes several versions, so that the disk is freed early, and other partitions get a turn. */

@@ -10,11 +10,8 @@
 import type { AgeOf } from '../../base/retention-clock.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { ManifestSpan } from '../format/manifest.ts'
+import { type Expirable, RetentionScan } from '../../storage/log/retention.ts'
 import { bytesFrom } from '../format/upload.ts'
-
-/** A part of the partition that expires as a whole. */
-export type Expirable = Pick<ManifestSpan, 'endOffset' | 'bytes' | 'retainedFromMs'>
 
 /**
  * Returns the new start, which may be the present one. `remote` divides the record's part of the partition.
@@ -26,24 +23,17 @@ export async function findRetentionStart(
   remote: readonly Expirable[],
   ageOf: AgeOf,
 ): Promise<number> {
-  const { isDeleted, retentionMs, retentionBytes } = log.settings
-  let { startOffset } = record
+  const { isDeleted, retentionBytes } = log.settings
+  const { startOffset } = record
   if (!isDeleted) return startOffset
   const localFrom = Math.max(startOffset, record.endOffset)
   const isBounded = retentionBytes >= 0 && Number.isFinite(retentionBytes)
   const { endOffset } = log
   const localBytes = isBounded ? await bytesFrom(log, localFrom) : 0
-  let surplus = isBounded ? record.bytes + localBytes - retentionBytes : Number.NEGATIVE_INFINITY
-  const expires = ({ endOffset, bytes, retainedFromMs }: Expirable) => {
-    const isOld = retentionMs >= 0 && ageOf(retainedFromMs) > retentionMs
-    if (endOffset > startOffset && surplus < bytes && !isOld) return false
-    surplus -= bytes
-    startOffset = Math.max(startOffset, endOffset)
-    return true
-  }
-  if (!remote.every(expires)) return startOffset
-  for await (const part of localParts(log, localFrom, localBytes, endOffset)) if (!expires(part)) break
-  return startOffset
+  const scan = new RetentionScan(log.settings, startOffset, record.bytes + localBytes, ageOf)
+  if (!remote.every(scan.expires)) return scan.startOffset
+  for await (const part of localParts(log, localFrom, localBytes, endOffset)) if (!scan.expires(part)) break
+  return scan.startOffset
 }
 
 /** Yields the committed segments that end after `offset`. Together with the later ones, they have `bytes`. */

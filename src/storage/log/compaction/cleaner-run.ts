@@ -14,19 +14,20 @@
  * stay compacted, and the others are unchanged.
  */
 import type { AgeOf } from '../../../base/retention-clock.ts'
+import { batchBytesOf, isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findAborted } from '../aborted-index.ts'
 import type { LogEnvironment } from '../log-environment.ts'
 import type { LogSegment } from '../log-segment.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { AbortedTransaction } from '../producers/aborted-transactions.ts'
-import { type CleaningRules, cleanBatch } from './cleaner-batch.ts'
+import { type CleaningRules, cleanBatch, emptyBatch } from './cleaner-batch.ts'
 import { CleanerTransactions } from './cleaner-transactions.ts'
 import { type CleaningPlan, groupSegments } from './compaction.ts'
 import { addToOffsetMap, type OffsetMap } from './offset-map.ts'
 import { type RewriteOptions, SegmentRewriter } from './segment-rewriter.ts'
 
 export interface CleaningOptions extends RewriteOptions {
-  plan: CleaningPlan
+  plan: Pick<CleaningPlan, 'dirtyFrom' | 'dirtyTo'>
   keys: OffsetMap
   /**
    * Current time in milliseconds. Tombstones that no earlier round has found are kept until
@@ -39,6 +40,8 @@ export interface CleaningOptions extends RewriteOptions {
    * replica may not have them yet.
    */
   floor: number
+  /** Returns true for the batch before which the round must end, if that is inside a segment of the plan. */
+  endsBefore?: (buffer: Buffer, at: number) => boolean
 }
 
 /** The result of a round of compaction. */
@@ -94,7 +97,7 @@ class CleaningRound {
       result.bytesBefore += group.reduce((sum, segment) => sum + segment.sizeBytes, 0)
       const rules = this.#rules(transactions, Math.min(this.#options.floor, settledEnd))
       const cleaned = await this.#rewriter.rewrite(group, {
-        keep: (buffer, at) => cleanBatch(buffer, at, rules),
+        keep: async (buffer, at) => (await cleanBatch(buffer, at, rules)) ?? this.#keepIfLast(buffer, at),
         takeAborted: () => transactions.takeAborted(),
       })
       result.bytesAfter += cleaned.sizeBytes
@@ -102,6 +105,15 @@ class CleaningRound {
     }
     this.#log.markCleaned(Math.max(this.#log.cleanedTo, Math.min(cleanedTo, settledEnd)))
     return result
+  }
+
+  /**
+   * Returns what stays of a removed batch at the end of the log. Without it, consumers and new replicas could
+   * not reach the end before the next record is written.
+   */
+  #keepIfLast(buffer: Buffer, at: number): Buffer | undefined {
+    if (lastOffsetOf(buffer, at) + 1 < this.#log.committedEnd) return undefined
+    return isControl(buffer, at) ? buffer.subarray(at, at + batchBytesOf(buffer, at)) : emptyBatch(buffer, at)
   }
 
   /** Returns the offset below which neither this round nor an earlier one passes over a segment. */
@@ -124,17 +136,17 @@ class CleaningRound {
 
   /**
    * Collects the last offset of each key in the dirty part. Returns false if the table has no room for all
-   * keys.
+   * keys, or if the round must end earlier.
    */
   async #readKeys(segments: readonly LogSegment[]): Promise<boolean> {
-    const { plan, keys } = this.#options
+    const { plan, keys, endsBefore } = this.#options
     const { decompressor } = this.#environment
     const reading = { keys, decompressor, transactions: new CleanerTransactions(this.#aborted) }
     keys.latestOffset = plan.dirtyFrom - 1
     for (const segment of segments) {
       if ((segment.endOffset ?? 0) <= plan.dirtyFrom) continue
       for await (const { buffer, at } of this.#rewriter.batchesOf(segment))
-        if (!(await addToOffsetMap(buffer, at, reading))) return false
+        if (endsBefore?.(buffer, at) || !(await addToOffsetMap(buffer, at, reading))) return false
     }
     return true
   }
