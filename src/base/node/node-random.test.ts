@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { NodeRandom } from './node-random.ts'
 
 test('returns integers in range, and different bytes each time', () => {
@@ -20,4 +20,13 @@ test.each([
   ['would be an ordinary file, as on Windows', { device: '/dev/zero', platform: 'win32' }],
 ] as const)('takes its bytes from node:crypto if the device %s', (_, options) => {
   expect(new NodeRandom(options).bytes(16)).not.toEqual(Buffer.alloc(16))
+})
+
+test('draws without node:crypto, also after its first bytes are used up', () => {
+  using load = vi.spyOn(process, 'getBuiltinModule')
+  const random = new NodeRandom()
+  const drawn = new Set(Array.from({ length: 2_000 }, () => random.below(2 ** 47)))
+  expect(drawn.size).toBe(2_000)
+  expect(() => random.below(0)).toThrow('below 0')
+  if (process.platform !== 'win32') expect(load).not.toHaveBeenCalledWith('node:crypto')
 })

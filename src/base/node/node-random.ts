@@ -7,10 +7,17 @@
  */
 import type * as Crypto from 'node:crypto'
 import { closeSync, openSync, readSync } from 'node:fs'
+import { assert } from '../assert.ts'
 import type { Random } from '../random.ts'
+
+const DRAW_BYTES = 6
+const RANGE = 2 ** (8 * DRAW_BYTES)
+const POOL_BYTES = 512 * DRAW_BYTES
 
 export class NodeRandom implements Random {
   readonly #device: string | undefined
+  /** The bytes that `below` has not used yet. */
+  #pool: Buffer = Buffer.alloc(0)
 
   /** On Windows, `/dev/urandom` would be an ordinary file, which any user may create and fill. */
   constructor({ platform = process.platform, device = '/dev/urandom' } = {}) {
@@ -22,7 +29,14 @@ export class NodeRandom implements Random {
   }
 
   below(limit: number): number {
-    return crypto().randomInt(limit)
+    assert(Number.isInteger(limit) && limit > 0 && limit < RANGE, `no integer can be drawn below ${limit}`)
+    // Numbers beyond the last whole multiple of the limit would favour the small results.
+    for (;;) {
+      if (this.#pool.length === 0) this.#pool = this.bytes(POOL_BYTES)
+      const drawn = this.#pool.readUIntBE(0, DRAW_BYTES)
+      this.#pool = this.#pool.subarray(DRAW_BYTES)
+      if (drawn < RANGE - (RANGE % limit)) return drawn % limit
+    }
   }
 
   bytes(length: number): Buffer {
