@@ -116,3 +116,17 @@ test('a histogram estimates quantiles', () => {
   histogram.observe(100)
   expect(histogram.quantile(1)).toBe(4)
 })
+
+test('registers deferred metrics at the first reading that can load them, before the others', async () => {
+  const metrics = new MetricRegistry()
+  let loads = 0
+  metrics.defer(async () => {
+    if (++loads === 1) throw new Error('too many open files')
+    return () => metrics.gauge('first', 'Deferred.', () => 1)
+  })
+  metrics.gauge('second', 'Not deferred.', () => 2)
+  expect(loads).toBe(0)
+  await expect(metrics.text()).rejects.toThrow('too many open files')
+  for (const _ of [1, 2]) expect(await metrics.text()).toMatch(/^first 1$.*^second 2$/ms)
+  expect(loads).toBe(2)
+})

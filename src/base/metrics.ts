@@ -150,6 +150,7 @@ export class MetricRegistry implements Metrics {
   readonly #entries = new Map<string, Entry>()
   readonly #families: (() => Iterable<MetricFamily>)[] = []
   readonly #prepare: (() => void | Promise<void>)[] = []
+  #deferred: (() => Promise<() => void>) | undefined
   #writing: Promise<string> | undefined
   /** Number of samples of each metric that are missing in the latest metrics text because of `samplesMax`. */
   leftOut: ReadonlyMap<string, number> = new Map()
@@ -184,6 +185,11 @@ export class MetricRegistry implements Metrics {
     this.#prepare.push(prepare)
   }
 
+  /** Lets the first reading call `load`, and then its result, which registers the metrics that come first. */
+  defer(load: () => Promise<() => void>): void {
+    this.#deferred = load
+  }
+
   /** Returns all metrics in the text format of Prometheus. */
   text(): Promise<string> {
     this.#writing ??= this.#write().finally(() => {
@@ -194,6 +200,7 @@ export class MetricRegistry implements Metrics {
 
   async #write(): Promise<string> {
     const Registry = await loadRegistry()
+    if (this.#deferred) this.#registerFirst(await this.#deferred())
     for (const prepare of this.#prepare) await prepare()
     const leftOut = new Map<string, number>()
     const parts: string[] = []
@@ -212,6 +219,14 @@ export class MetricRegistry implements Metrics {
     }
     this.leftOut = leftOut
     return parts.join('')
+  }
+
+  #registerFirst(register: () => void): void {
+    const later = [...this.#entries.values()]
+    this.#deferred = undefined
+    this.#entries.clear()
+    register()
+    for (const entry of later) this.#add(entry)
   }
 
   *#all(): Iterable<Entry> {

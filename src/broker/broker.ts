@@ -7,7 +7,7 @@
  *   openStateMachines   prepares the key-value store, and the owner of the internal topics of services
  *   contextOf           collects the parts that request handlers use
  *   listen              accepts connections
- *   registerMetrics     registers the metrics of all parts
+ *   registerMetrics     lets the first scrape register the metrics of all parts
  *
  * If a stage fails, everything that was started before is closed. Parts are closed in the reverse order of
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
@@ -94,7 +94,6 @@ import { handlers } from './handlers/index.ts'
 import { RecentHistory } from './history/recent-history.ts'
 import { Introspection } from './introspection/introspection.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
-import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { healthOf, reasonsOf } from './metrics/health.ts'
 import { InstallationMonitor } from './metrics/installation-monitor.ts'
@@ -647,7 +646,7 @@ function registerMetrics(
     samplesMax: config.value('loggerhead.metrics.series.max'),
     pause: () => context.backgroundWork.yield(),
   })
-  registerBrokerMetrics(metrics, {
+  const sources = {
     context,
     host,
     server,
@@ -661,6 +660,11 @@ function registerMetrics(
     engines,
     housekeeping,
     loop,
+  }
+  // Nobody reads the metrics of most brokers in tests, and their definitions would make the start slower.
+  metrics.defer(async () => {
+    const { registerBrokerMetrics } = await import('./metrics/broker-metrics.ts')
+    return () => registerBrokerMetrics(metrics, sources)
   })
   return metrics
 }

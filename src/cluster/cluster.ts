@@ -18,17 +18,16 @@ import { Controller, type Placement } from './controller/controller.ts'
 import { peerLevelsOf, requireSupportedLevel } from './controller/level-change.ts'
 import { directoriesOf } from './controller/placement.ts'
 import { LeaderRouter } from './leader-router.ts'
-import { DiskHealthMonitor } from './leadership/disk-health-monitor.ts'
+import type { DiskHealthMonitor } from './leadership/disk-health-monitor.ts'
 import { findLeadership, type PartitionLeadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
-import { LeaderCounts } from './leadership/leader-counts.ts'
-import { PreferredLeaders } from './leadership/preferred-leaders.ts'
+import type { LeaderCounts } from './leadership/leader-counts.ts'
+import type { PreferredLeaders } from './leadership/preferred-leaders.ts'
 import { ReplicaAssignments } from './leadership/replica-assignments.ts'
-import { ReplicationThrottle } from './leadership/replication-throttle.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
 import { BrokerRegistrar, type OwnRegistration } from './membership/broker-registrar.ts'
 import { canServe } from './membership/cluster-object-store.ts'
-import { type MetadataReplica, Quorum } from './membership/quorum.ts'
+import type { MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
 import {
   ConfigResourceCode,
@@ -47,9 +46,10 @@ import { logIdentityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
 import { ReplicaMoves } from './partitions/replica-moves.ts'
 import { TierRecords } from './partitions/tier-records.ts'
+import type * as QuorumParts from './quorum-parts.ts'
 import { describeCopyMethod, describeOwnCopy } from './repair/best-copy.ts'
 import { copiedFolderWarning } from './repair/copied-cluster.ts'
-import { isLostIn, LostReplicas } from './repair/lost-replicas.ts'
+import type { LostReplicas } from './repair/lost-replicas.ts'
 import type { MetadataRepair } from './repair/metadata-repair.ts'
 import type { OpenMetadata } from './repair/metadata-start.ts'
 import { startNode } from './startup.ts'
@@ -108,7 +108,7 @@ export class Cluster {
   /** Called after the settings of a resource have changed and were applied to the partitions. */
   readonly onConfigsChanged = new Subscribers<[resourceType: number, resourceName: string]>()
 
-  private constructor(options: OpenClusterOptions) {
+  private constructor(options: OpenClusterOptions, parts: typeof QuorumParts | undefined) {
     const { metadata, directories, clock, tasks, random, logger } = options
     const { nodeId } = options.controller
     this.#options = options
@@ -118,16 +118,16 @@ export class Cluster {
     this.levels = options.levels ?? OWN_LEVELS
     this.isCordoned = options.isCordoned ?? (() => false)
     const peerMetadata = this.#peerMetadata()
-    const quorum = this.#createQuorum(peerMetadata)
+    const quorum = parts && this.#createQuorum(parts, peerMetadata)
     const replicas = quorum?.replicas
     this.quorum = quorum
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
-    this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
+    this.leaderCounts = quorum && new parts.LeaderCounts(metadata, quorum.gossip.hints)
     const returnMs = () => options.balance().returnMs
-    const disks = quorum && new DiskHealthMonitor({ ...this.#shared, quorum })
+    const disks = quorum && new parts.DiskHealthMonitor({ ...this.#shared, quorum })
     this.diskMonitor = disks
     this.#preferredLeaders =
-      replicas && disks && new PreferredLeaders({ ...this.#shared, replicas, disks, returnMs })
+      replicas && disks && new parts.PreferredLeaders({ ...this.#shared, replicas, disks, returnMs })
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)
@@ -152,7 +152,7 @@ export class Cluster {
     this.metadataReadIndex = openMetadataReadIndex(this, clock)
     this.lostReplicas =
       quorum &&
-      new LostReplicas({
+      new parts.LostReplicas({
         ...this.#shared,
         partitions,
         quorum,
@@ -176,7 +176,7 @@ export class Cluster {
 
   /** Starts a node; see `startNode`. */
   static async open(options: OpenClusterOptions): Promise<Cluster> {
-    const cluster = new Cluster(options)
+    const cluster = new Cluster(options, options.quorum && (await import('./quorum-parts.ts')))
     await startNode({
       options,
       levels: cluster.levels,
@@ -459,21 +459,24 @@ export class Cluster {
     }
   }
 
-  #createQuorum(peerMetadata: PeerMetadata): Quorum | undefined {
+  #createQuorum(parts: typeof QuorumParts, peerMetadata: PeerMetadata): Quorum | undefined {
     const { quorum, clusterId, onFailure, balance } = this.#options
     if (!quorum) return undefined
     const { metadata } = this
-    return new Quorum({
+    return new parts.Quorum({
       ...quorum,
       ...this.#shared,
       clusterId,
       peerMetadata,
-      isLost: isLostIn(metadata),
+      isLost: parts.isLostIn(metadata),
       isRemoved: id => isRemoved(metadata, id),
       canServe: (group, id) => canServe(metadata, group, id),
       registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
-      throttle: new ReplicationThrottle({ ...this.#shared, balancerRate: () => balance().bytesPerSecond }),
+      throttle: new parts.ReplicationThrottle({
+        ...this.#shared,
+        balancerRate: () => balance().bytesPerSecond,
+      }),
       onBroken: error => onFailure?.(error),
       onMisfit: reason => onFailure?.(new DataFolderError(`this broker cannot join: ${reason}`)),
     })

@@ -21,11 +21,11 @@ import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { requireSupportedLevel } from './controller/level-change.ts'
 import { requireOwnFolders } from './membership/cluster-uuid.ts'
 import { firstVoters, hasIntendedRole } from './membership/metadata-voters.ts'
-import { metadataReplicaId } from './membership/quorum.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
 import { findMetadataDirectory } from './metadata/metadata-folder.ts'
 import { MetadataImage } from './metadata/metadata-image.ts'
 import { METADATA_LOG, readChanges } from './metadata/metadata-log.ts'
+import { metadataReplicaId } from './replica/replica-id.ts'
 import { type NodeShape, requireFittingFolders } from './startup.ts'
 
 interface Place {

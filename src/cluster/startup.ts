@@ -26,7 +26,7 @@ import type { OpenClusterOptions } from './open-cluster-options.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
-import { acceptLosses, type LostReplicas } from './repair/lost-replicas.ts'
+import type { LostReplicas } from './repair/lost-replicas.ts'
 import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
 import { fateOf, fateOfUnknown } from './repair/replica-fate.ts'
 import type { Replica } from './replica/replica.ts'
@@ -202,5 +202,13 @@ async function openLate(node: StartingNode, holder: LogDirectory): Promise<void>
   for (const directory of directories) {
     directory.metadataIn = holder.directoryId
     await directory.checkpoint()
+  }
+}
+
+/** Lets the logs of a broker without others go on, whatever they may have forgotten. */
+function acceptLosses(directories: readonly LogDirectory[]): void {
+  for (const directory of directories) {
+    directory.rollback.isPending = undefined
+    for (const log of directory.logs) directory.forgive(log.identity)
   }
 }

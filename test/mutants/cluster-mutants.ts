@@ -37,7 +37,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a broker that has lost its disk votes under its old name',
-    file: 'src/cluster/membership/quorum.ts',
+    file: 'src/cluster/replica/replica-id.ts',
     text: 'directoryId}`',
     instead: "''}`",
   },

@@ -184,6 +184,10 @@ const testsByFolder = {
   'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/state-machines/partition-replicated-log.ts': ['src/kv/node'],
   'src/cluster/replica/read-leases.ts': ['src/kv/node'],
+  'src/cluster/replica/replica-id.ts': [
+    'src/cluster/membership/joining.test.ts',
+    'src/cluster/membership/bootstrap.test.ts',
+  ],
   'src/cluster/replica/': ['src/cluster/replica', 'src/cluster/partitions/partition.test.ts'],
   'src/cluster/membership/quorum.ts': [
     'src/cluster/membership/bootstrap.test.ts',

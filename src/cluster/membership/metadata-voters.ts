@@ -35,8 +35,8 @@ import {
 } from '../metadata/metadata-records.ts'
 import { FORCED_STEP, type ReplicaId, type Voters } from '../raft/voters.ts'
 import type { Replica } from '../replica/replica.ts'
-import { nodeOf } from '../replica/replica-id.ts'
-import { directoryOf, metadataReplicaId, type Quorum } from './quorum.ts'
+import { directoryOf, metadataReplicaId, nodeOf } from '../replica/replica-id.ts'
+import type { Quorum } from './quorum.ts'
 
 export interface MetadataVotersOptions {
   nodeId: number

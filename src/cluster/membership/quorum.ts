@@ -31,7 +31,7 @@ import type { BrokerImage } from '../metadata/metadata-records.ts'
 import { isMajority, type ReplicaId, type Voters } from '../raft/voters.ts'
 import { PatchPeers } from '../replica/patch-peers.ts'
 import type { Replica } from '../replica/replica.ts'
-import { nodeOf } from '../replica/replica-id.ts'
+import { directoryOf, nodeOf } from '../replica/replica-id.ts'
 import { Replicas, type ReplicasOptions } from '../replica/replicas.ts'
 import { type BootstrapMember, decideBootstrap, firstLevelOf, initialVoterIdsOf } from './bootstrap.ts'
 import { ClusterIdConflicts } from './cluster-id-conflicts.ts'
@@ -587,17 +587,4 @@ export class Quorum {
     this.replicas.campaigns.hurry(this.#metadata!)
     for (const other of this.#links.alive) this.#introduceTo(other)
   }
-}
-
-/**
- * Returns the name under which a broker votes on the metadata. It has the id of the log's directory, or the
- * `voterId` of this directory if it has lost an earlier log.
- */
-export function metadataReplicaId(nodeId: number, directoryId: string): ReplicaId {
-  return `${nodeId}.${directoryId}`
-}
-
-/** Returns the id of the log directory in the name of a replica of the metadata log. */
-export function directoryOf(id: ReplicaId): string {
-  return id.slice(id.indexOf('.') + 1)
 }

@@ -19,9 +19,8 @@ import { type OfflineDirectory, withDirectory } from '../../storage/directory/of
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
 import { FORCED_STEP, type ReplicaId, type Voters } from '../raft/voters.ts'
-import { nodeOf } from '../replica/replica-id.ts'
+import { metadataReplicaId, nodeOf } from '../replica/replica-id.ts'
 import { newClusterUuid } from './cluster-uuid.ts'
-import { metadataReplicaId } from './quorum.ts'
 
 /** The metadata in the folder of a stopped broker. */
 export interface QuorumState {

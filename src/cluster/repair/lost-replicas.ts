@@ -283,11 +283,3 @@ export function isLostIn(metadata: MetadataImage): QuorumOptions['isLost'] {
     return voters.some(one => replicaIdOf(one) === id && metadata.isLost(one, topicId, group.partition))
   }
 }
-
-/** Lets the logs of a broker without others go on, whatever they may have forgotten. */
-export function acceptLosses(directories: readonly LogDirectory[]): void {
-  for (const directory of directories) {
-    directory.rollback.isPending = undefined
-    for (const log of directory.logs) directory.forgive(log.identity)
-  }
-}

@@ -30,11 +30,11 @@ import { isDamaged } from '../../storage/directory/offline-log.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { NO_HARD_STATE } from '../../storage/log/replica-checkpoint.ts'
 import { hasIntendedRole } from '../membership/metadata-voters.ts'
-import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
+import type { Quorum } from '../membership/quorum.ts'
 import type { MetadataImage } from '../metadata/metadata-image.ts'
 import { METADATA_LOG, type MetadataLog } from '../metadata/metadata-log.ts'
 import type { Replica } from '../replica/replica.ts'
-import { nodeOf } from '../replica/replica-id.ts'
+import { metadataReplicaId, nodeOf } from '../replica/replica-id.ts'
 
 export interface MetadataRepairOptions {
   nodeId: number

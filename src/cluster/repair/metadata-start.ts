@@ -5,10 +5,11 @@ import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { firstVoters } from '../membership/metadata-voters.ts'
-import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
+import type { Quorum } from '../membership/quorum.ts'
 import { checkHistory, hasLostMetadata } from '../metadata/metadata-folder.ts'
 import { type ApplyMetadata, METADATA_LOG, MetadataLog } from '../metadata/metadata-log.ts'
 import { Replica } from '../replica/replica.ts'
+import { metadataReplicaId } from '../replica/replica-id.ts'
 import { MetadataRepair, type MetadataRepairOptions } from './metadata-repair.ts'
 
 export interface MetadataStartOptions

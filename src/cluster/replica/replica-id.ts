@@ -22,3 +22,16 @@ export function nodeOf(id: ReplicaId): number {
 export function joinedVersionOf(id: ReplicaId): number {
   return Number(id.slice(id.indexOf('.') + 1))
 }
+
+/**
+ * Returns the name under which a broker votes on the metadata. It has the id of the log's directory, or the
+ * `voterId` of this directory if it has lost an earlier log.
+ */
+export function metadataReplicaId(nodeId: number, directoryId: string): ReplicaId {
+  return `${nodeId}.${directoryId}`
+}
+
+/** Returns the id of the log directory in the name of a replica of the metadata log. */
+export function directoryOf(id: ReplicaId): string {
+  return id.slice(id.indexOf('.') + 1)
+}

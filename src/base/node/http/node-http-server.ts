@@ -20,7 +20,7 @@ import { listenOnTcp } from '../tcp-listener.ts'
 import { areImmediatesFaked, loadWithRealTimers } from '../time/real-time.ts'
 import { TlsAcceptor } from '../tls-acceptor.ts'
 import { ConnectionEvictor } from './connection-evictor.ts'
-import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
+import type { Http1Server, Http1ServerLimits } from './http1-server.ts'
 
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
 const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
@@ -51,6 +51,7 @@ export class NodeHttpServer implements HttpServer {
     const { handler, http2, tls, evicts, isUrgent } = options
     // Otherwise the test's own client would load it first, with the fake.
     if (http2 && areImmediatesFaked()) loadWithRealTimers('node:http2')
+    const { Http1Server } = await import('./http1-server.ts')
     const sockets = new Set<Socket>()
     const http1 = new Http1Server(handler, { ...options.http1, ...evicts, isUrgent, ...this.#limits })
     const network = new NodeNetwork()
