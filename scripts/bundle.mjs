@@ -5,8 +5,9 @@
  *
  * There is one file for the code that every broker loads, one for the default engine for groups, one for the
  * code that all commands share, one for the code that the cluster commands share, and one for embedded
- * brokers. Modules that are loaded on demand (the commands, the memory disk, messages without a handler) have
- * their own files. The worker program has its own file too, because it needs little of the other code.
+ * brokers. Modules that are loaded on demand (the commands, the memory disk, messages without a handler, the
+ * metrics, the connections between brokers) have their own files. The worker program has its own file too,
+ * because it needs little of the other code.
  *
  * The name of each part has a hash of its code and its imports. So a process that has not pinned its build,
  * such as an application with an embedded broker, cannot load a part of another version after an upgrade.
@@ -92,6 +93,9 @@ const queueFolder = join(root, 'src', 'client', 'queue')
 const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
   join(root, 'src', 'embedded', name),
 )
+
+/** The code that a broker loads only if it belongs to a cluster. */
+const quorum = join(root, 'src', 'cluster', 'quorum-parts.ts')
 
 const errors = ['protocol', 'kv'].map(name => join(root, 'src', name, 'errors.ts'))
 
@@ -255,6 +259,7 @@ function bundlePackage({ output, ...inputs }) {
   let ofCluster
   let ofEmbedded
   let ofCaller
+  let ofNodes
   return build({
     ...options,
     ...inputs,
@@ -342,6 +347,22 @@ function bundlePackage({ output, ...inputs }) {
             name(id, graph) {
               ofCaller ??= reachable(caller, graph)
               return ofCaller.has(id) ? 'caller' : null
+            },
+          },
+          {
+            // In the files below, these modules would make a broker load the client, or even the commands.
+            debugName: 'what the cluster commands share with brokers',
+            name(id, graph) {
+              ofCluster ??= reachable(clusterCommands, graph)
+              ofNodes ??= reachable([...embedded, quorum], graph)
+              return ofCluster.has(id) && ofNodes.has(id) ? 'shared' : null
+            },
+          },
+          {
+            debugName: 'requests of the cluster commands, which services send too',
+            name(id, graph) {
+              ofCluster ??= reachable(clusterCommands, graph)
+              return ofCluster.has(id) && id.startsWith(join(root, 'src', 'client')) ? 'admin' : null
             },
           },
           {

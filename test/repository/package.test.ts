@@ -434,6 +434,17 @@ test('the code that a start keeps in memory is ASCII, has no docstrings, and imp
   expect(lines.filter(line => /\P{ASCII}|^\s*\/\*\*|^import .*"node:/u.test(line))).toEqual([])
 })
 
+test.each(['embedded.js', 'quorum-parts.js', 'broker-metrics.js', 'bus.js', 'objects.js'])(
+  '%s loads no command, and not their parser',
+  name => expect(codeLoadedWith(name).match(/^\/\/ src\/cli\/.*|from "commander"/gm)).toBeNull(),
+)
+
+test('an embedded broker loads the code for other nodes, metrics, HTTP and clients only on demand', () => {
+  const code = codeLoadedWith('embedded.js')
+  const names = ['Dispatcher', 'Quorum', 'Gossip', 'ReplicaStates', 'Http1Server', 'KafkaClient']
+  expect(names.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
+})
+
 test("an embedded broker loads no file with etcd's API", () => {
   const hasEtcd = (name: string) => codeLoadedWith(name).includes('ETCD_VERSION')
   expect(['embedded.js', 'kv.js'].map(hasEtcd)).toEqual([false, true])
