@@ -137,6 +137,32 @@ describe('compact', () => {
     expect(await read(cluster)).toBe('1=58 2=59 a=60 0=60')
   })
 
+  test('lets a replica catch up with a log whose last record is gone', system, async () => {
+    await using cluster = await createCluster()
+    const config = { ...COMPACTED, 'delete.retention.ms': 0 }
+    const admin = kafkaOf(cluster.brokers[0]!).admin()
+    const configEntries = Object.entries(config).map(([name, value]) => ({ name, value: String(value) }))
+    const assignedTo = (replicas: number[]) => [{ partition: 0, replicas }]
+    await admin.createTopics({
+      topics: [{ topic: 'prices', replicaAssignment: assignedTo([1]), configEntries }],
+    })
+    await write(cluster, 'a=1 b=1')
+    // The last batch of an idempotent producer would stay anyway.
+    const producer = kafkaOf(cluster.brokers[0]!).producer({
+      createPartitioner: kafkajs.Partitioners.DefaultPartitioner,
+    })
+    await producer.connect()
+    await producer.send({ topic: 'prices', messages: [{ key: 'a', value: null }] })
+    await producer.disconnect()
+    await cluster.compact('prices')
+    await admin.alterPartitionReassignments({
+      topics: [{ topic: 'prices', partitionAssignment: assignedTo([2]) }],
+    })
+    await admin.disconnect()
+    await expect.poll(() => cluster.leaderOf('prices', 0), { timeout: 20_000 }).toBe(2)
+    expect(await read(cluster)).toBe('b=1')
+  })
+
   test('shows kafkajs the result', system, async () => {
     await using broker = await createBroker(withPrices({ ...COMPACTED, 'delete.retention.ms': 0 }))
     await write(broker, 'a=1 b=1 a=2', 'b=')

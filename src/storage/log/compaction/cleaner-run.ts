@@ -108,8 +108,8 @@ class CleaningRound {
   }
 
   /**
-   * Returns what stays of a removed batch at the end of the log. Without it, consumers and new replicas could
-   * not reach the end before the next record is written.
+   * Returns what stays of a removed batch at the end of the log. Without it, a new replica could not catch up
+   * before the next record is written.
    */
   #keepIfLast(buffer: Buffer, at: number): Buffer | undefined {
     if (lastOffsetOf(buffer, at) + 1 < this.#log.committedEnd) return undefined
