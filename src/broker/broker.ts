@@ -647,6 +647,7 @@ function registerMetrics(
     pause: () => context.backgroundWork.yield(),
   })
   const sources = {
+    startedAtMs: clock.wall(),
     context,
     host,
     server,

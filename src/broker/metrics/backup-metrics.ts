@@ -14,10 +14,10 @@ export function registerBackupMetrics(
     cluster,
     directories,
   }: Pick<BrokerContext, 'config' | 'clock' | 'cluster' | 'directories'>,
+  startedAtMs: number,
 ): void {
   const { root, environment } = directories[0]!
   const isListed = config.value('loggerhead.backup.brokers').includes(String(cluster.nodeId))
-  const startedAtMs = clock.wall()
   let status: BackupStatus = {}
   let reading: Promise<void> | undefined
   metrics.beforeReading(() => {

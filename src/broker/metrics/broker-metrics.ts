@@ -43,6 +43,8 @@ import { registerTelemetryMetrics } from './telemetry-metrics.ts'
 
 /** The parts of the broker that the metrics describe. */
 export interface BrokerMetricSources extends LimitMetricSources {
+  /** The wall time of the broker's start. The metrics are registered later, by the first scrape. */
+  startedAtMs: number
   logins: BrokerAuthenticator
   host: HostProcess
   limiter: ConnectionLimiter
@@ -91,7 +93,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetr
   registerDirectories(metrics, context)
   registerEngineMetrics(metrics, parts.engines)
   registerHousekeepingMetrics(metrics, parts.housekeeping)
-  registerBackupMetrics(metrics, context)
+  registerBackupMetrics(metrics, context, parts.startedAtMs)
   registerAccessMetrics(metrics, context)
   registerLimitMetrics(metrics, parts)
   registerKvMetrics(metrics, () => context.store.stats)
