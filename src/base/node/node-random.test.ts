@@ -27,6 +27,6 @@ test('draws without node:crypto, also after its first bytes are used up', () => 
   const random = new NodeRandom()
   const drawn = new Set(Array.from({ length: 2_000 }, () => random.below(2 ** 47)))
   expect(drawn.size).toBe(2_000)
-  expect(() => random.below(0)).toThrow('below 0')
+  expect(() => random.below(0)).toThrow('positive integer')
   if (process.platform !== 'win32') expect(load).not.toHaveBeenCalledWith('node:crypto')
 })

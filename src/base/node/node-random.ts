@@ -29,7 +29,10 @@ export class NodeRandom implements Random {
   }
 
   below(limit: number): number {
-    assert(Number.isInteger(limit) && limit > 0 && limit < RANGE, `no integer can be drawn below ${limit}`)
+    assert(
+      Number.isInteger(limit) && limit > 0 && limit < RANGE,
+      'the limit must be a positive integer of 48 bits',
+    )
     // Numbers beyond the last whole multiple of the limit would favour the small results.
     for (;;) {
       if (this.#pool.length === 0) this.#pool = this.bytes(POOL_BYTES)
