@@ -48,6 +48,13 @@ describe('loggerhead run', { tags: ['system'] }, () => {
     expect(run([node, command, 'schema', 'list'], '', env).stderr).toMatch(/the registry of \S+ is off/)
   })
 
+  test('limits the clients of the command with --kafka-version', () => {
+    const words = [node, command, 'config', 'get', 'broker', '1', '--json']
+    expect(run(['--kafka-version', '3.6', ...words]).stdout).toMatch(
+      /"loggerhead.kafka.version",\s*"value":\s*"3.6"/,
+    )
+  })
+
   test('requires a login with --user', () => {
     const { stderr } = run(['--user', 'app:secret', node, command, 'topic', 'list'])
     expect(stderr).toContain('the broker requires a login')

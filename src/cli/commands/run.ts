@@ -25,6 +25,7 @@ interface RunOptions extends RootOptions {
   user: string[]
   nodes?: string
   port?: string
+  kafkaVersion?: string
   kv?: string | true
   schemaRegistry?: string | true
   events?: string | true
@@ -85,6 +86,7 @@ export function register(program: Command, terminal: Terminal): void {
     )
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
+    .option('--kafka-version <release>', 'give clients only the APIs of this Apache Kafka, such as 3.6')
     .option('--kv [port]', 'serve clients of etcd, on this port or on any free one')
     .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
     .option('--events [port]', 'serve the event bus, on this port or on any free one')
@@ -145,6 +147,7 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     ...(user.length > 0 && { users: Object.fromEntries(user.map(parseUser)) }),
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
     ...(port !== undefined && { port: parseNonNegative(port, '--port') }),
+    kafkaVersion: options.kafkaVersion,
     kv: parseOptionalPort(kv, '--kv'),
     schemaRegistry: parseOptionalPort(schemaRegistry, '--schema-registry'),
     events: parseOptionalPort(events, '--events'),
