@@ -16,7 +16,14 @@ function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, 100))
   if (typeof value === 'function') return 'a function'
   if (Array.isArray(value)) return 'an array'
-  return typeof value === 'object' && value !== null ? 'an object' : String(value)
+  if (typeof value !== 'object' || value === null) return String(value)
+  if (tagOf(value) !== 'Date') return 'an object'
+  return Number.isNaN(Number(value)) ? 'an invalid Date' : 'a Date'
+}
+
+/** Unlike `instanceof`, this also knows the objects of another realm, such as jest's. */
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }
 
 export function isObject(value: unknown): value is object {
@@ -47,7 +54,8 @@ export function requireOptions<T extends object>(
   known: readonly (keyof T & string)[],
   caller: string,
 ): void {
-  if (!isObject(options))
+  // A Date or a Map has no keys, and would pass for an empty object.
+  if (!isObject(options) || /^(Date|Map|Set|Promise)$/.test(tagOf(options)))
     rejectArgument(`the last argument of ${caller}`, options, `an object with ${formatChoices(known)}`)
   for (const name of Object.keys(options)) {
     if (known.some(one => one === name)) continue
