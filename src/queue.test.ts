@@ -91,6 +91,23 @@ test.each([[['mails']], [[]]])('a queue survives a reset of a broker with the to
   }
 })
 
+test('a worker goes on after a full reset, with its from and its config', { tags: ['system'] }, async () => {
+  await using broker = await createBroker({ config: { 'group.share.heartbeat.interval.ms': 500 } })
+  const brokers = [broker.address]
+  await using mails = await openQueue({ brokers, topic: 'mails' })
+  const attempts: number[] = []
+  const config = { 'share.delivery.count.limit': 2 }
+  await using _worker = await work(
+    { brokers, ...group, config },
+    job => job.release() ?? attempts.push(job.attempt),
+  )
+  await broker.reset()
+  await mails.add({ delayMs: 0 })
+  await mails.promoteAll()
+  await broker.waitForNoLag('mailer', { timeoutMs: 30_000 })
+  expect(attempts).toEqual([1, 2])
+})
+
 test('scheduled jobs are listed by time, and promoted up to a time with all their parts', async () => {
   await using broker = await createBroker({ topics: [{ name: 'mails', partitions: 3 }] })
   const brokers = [broker.address]
@@ -112,6 +129,9 @@ test('scheduled jobs are listed by time, and promoted up to a time with all thei
   for (const filter of [{ limit: 1 }, { id: soon.id }, { until: new Date(soon.at) }])
     expect(await mails.scheduled(filter)).toMatchObject([soon])
 
+  await expect(mails.promoteAll(new Date() as never)).rejects.toThrow(
+    'is a Date, but must be an object with until',
+  )
   expect(await mails.promoteAll({ until: soon.at })).toBe(1)
   const jobs: Job[] = []
   await using _worker = await work({ brokers, ...group }, job => jobs.push(job))
@@ -134,7 +154,7 @@ test('add refuses a timing that is impossible or ambiguous, and stores nothing',
     [{ cron: '@daily' }, 'cron requires an id'],
     [{ at: 1, timeZone: 'UTC' }, 'timeZone requires cron'],
     [{ at: 1, delayMs: 1 }, 'a job has delayMs and at'],
-    [{ at: new Date('tomorrow') }, 'must be a valid Date'],
+    [{ at: new Date('tomorrow') }, 'at is an invalid Date, but must be a valid Date'],
     [{ at: '2100-01-01' }, 'must be a valid Date'],
     [{ at: null }, 'at is null'],
     [{ delayMs: -1 }, 'delayMs is -1'],

@@ -79,6 +79,13 @@ export interface GroupDetails {
 
 /** Describes a group of any type. If the group does not exist, throws GROUP_ID_NOT_FOUND. */
 export async function describeGroup(client: KafkaClient, group: string): Promise<GroupDetails> {
+  const details = await findGroup(client, group)
+  if (!details) throw new KafkaError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
+  return details
+}
+
+/** Like `describeGroup`, but returns undefined if there is no such group. */
+export async function findGroup(client: KafkaClient, group: string): Promise<GroupDetails | undefined> {
   const coordinator = await client.findCoordinator(group)
   const connection = await client.toBroker(coordinator)
   // Each type has its own API, for which groups of the other types do not exist.
@@ -100,7 +107,7 @@ export async function describeGroup(client: KafkaClient, group: string): Promise
       if (!isMissing) throw error
     }
   }
-  throw new KafkaError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
+  return undefined
 }
 
 function firstError({

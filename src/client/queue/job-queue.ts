@@ -39,7 +39,8 @@ export interface Queue extends AsyncDisposable {
   /**
    * Adds a job for a later time, or one that repeats. Resolves with its id and its time when the broker has
    * stored it in the topic `TOPIC.schedules`, which the first call creates. A worker moves it into the queue
-   * when it is due. A job replaces the scheduled job that has the same id.
+   * when it is due. A job replaces the scheduled job that has the same id. If both have the same pattern and
+   * time zone, the next run stays as it was. `scheduled` then has its time, which may differ from the result.
    *
    * Rejects with a `TypeError` if the time, the pattern or the time zone is invalid.
    *

@@ -12,6 +12,7 @@
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { findGroup } from '../groups.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
@@ -145,15 +146,16 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
+      rejoining: () => this.#prepareIfDeleted().catch(error => void (this.#closing || onError(error))),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
   }
 
   async start(): Promise<void> {
-    const { group, topics, from, config, concurrency = 1, schedules = true, onError } = this.#options
+    const { group, topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
-      await prepareShareGroup(this.#client, { group, topics, from, config, allowCreate: true })
+      await this.#prepare()
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -172,6 +174,15 @@ class JobRunner implements Worker {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #prepare(): Promise<void> {
+    return prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
+  }
+
+  /** A reset deletes the group with its settings. Without `from`, the new one would skip jobs. */
+  async #prepareIfDeleted(): Promise<void> {
+    if (!(await findGroup(this.#client, this.#options.group))) await this.#prepare()
   }
 
   async #close(): Promise<void> {

@@ -42,6 +42,11 @@ export class RetryBackoff {
     this.#calmMs = 2 * timeoutMs + PAUSE_MS_MAX
   }
 
+  /** Ends the series at once. */
+  succeeded(): void {
+    this.#lastMs = Number.NEGATIVE_INFINITY
+  }
+
   /** Notes a failure. Returns the pause before the next attempt, in milliseconds. */
   failed(error: Error): number {
     const nowMs = this.#clock.mono()

@@ -21,11 +21,14 @@ import type { KafkaClient } from '../kafka-client.ts'
 import type { AcquiredReader } from './acquired-records.ts'
 import type { AssignedSharePartition, DeliveryEvents, ShareDelivery } from './held-records.ts'
 import { isRetriableShareError, RetryBackoff } from './retry-backoff.ts'
-import { type ShareAssignment, ShareMember } from './share-member.ts'
+import { type ShareAssignment, ShareMember, type ShareMemberOptions } from './share-member.ts'
 import { type FetchLimits, ShareSessionHandler } from './share-session-handler.ts'
 
 /** The callbacks must not throw. */
-export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
+export interface ShareConsumerOptions
+  extends DeliveryEvents,
+    FetchLimits,
+    Pick<ShareMemberOptions, 'rejoining'> {
   readonly group: string
   readonly topics: readonly string[]
   /** Whether the consumer renews locks by itself, which is the default. Otherwise they expire. */
@@ -72,7 +75,7 @@ export class ShareConsumer {
   #refuseStart: ((error: Error) => void) | undefined
 
   constructor(client: KafkaClient, options: ShareConsumerOptions) {
-    const { group, topics } = options
+    const { group, topics, rejoining } = options
     this.memberId = newUuid(client.random)
     this.#client = client
     this.#clock = client.clock
@@ -83,7 +86,14 @@ export class ShareConsumer {
       this.#assignment = assignment
       void this.#route()
     }
-    this.#member = new ShareMember(client, { group, topics, memberId: this.memberId, assigned, failed })
+    this.#member = new ShareMember(client, {
+      group,
+      topics,
+      memberId: this.memberId,
+      assigned,
+      rejoining,
+      failed,
+    })
   }
 
   /**

@@ -20,6 +20,8 @@ export interface ShareMemberOptions {
   readonly topics: readonly string[]
   /** Called with the first assignment, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
+  /** Called before a member that the coordinator has forgotten joins again. Must not reject. */
+  rejoining?: (() => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }
@@ -81,9 +83,11 @@ export class ShareMember {
     const eager = { minMs: EAGER_MS, maxMs: this.#intervalMs, factor: 1.5 }
     const beat = () => {
       this.#beating = this.#beat()
-        .catch(error => {
-          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) this.#epoch = JOIN_EPOCH
-          else if (!this.#isLeaving) this.#options.failed(error)
+        .catch(async error => {
+          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
+            this.#epoch = JOIN_EPOCH
+            if (!this.#isLeaving) await this.#options.rejoining?.()
+          } else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())
     }

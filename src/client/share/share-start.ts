@@ -60,7 +60,7 @@ export async function requireNamedTopic(client: KafkaClient, topic: string, allo
     if (error.error === 'UNKNOWN_TOPIC_OR_PARTITION')
       throw new KafkaError(error.error, `there is no topic ${topic}: create it first`)
     const isBadName = error.error === 'INVALID_TOPIC_EXCEPTION'
-    const text = `the name of the topic ${topic} may have only letters, digits, and any of ._-`
+    const text = `the name of the topic ${topic} may have only letters, digits, and any of ._-, and at most 249 of them`
     throw isBadName ? new KafkaError(error.error, text) : error
   }
 }

@@ -199,3 +199,25 @@ test('jobs that take longer than the timeout to store are not refused while the 
     await Promise.all(numbers(100).map(() => queue.add({ value: 'x'.repeat(10_000) })))
     expect(fixture.now - began).toBeGreaterThan(15_000)
   }))
+
+test('the only worker delivers while its new group still waits for more members', () =>
+  play(
+    async (fixture, queue) => {
+      await queue.add({ delayMs: 0 })
+      await using _worker = await fixture.work()
+      await fixture.ran(1, 2_000)
+    },
+    { settings: { 'group.initial.rebalance.delay.ms': 3_000 } },
+  ))
+
+test('a worker is neither slowed down nor alarmed by frequent promotions', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    await queue.add({ id: 'tick', cron: '* * * * * *' })
+    await fixture.ran(3)
+    for (let count = 0; count < 10; count++) {
+      await queue.promoteAll({ until: 0 })
+      await fixture.cluster.pause(2_000)
+    }
+    expect([Math.max(...latenessOf(fixture).slice(3)) < 500, fixture.errors]).toEqual([true, []])
+  }))

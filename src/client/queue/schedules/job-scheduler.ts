@@ -13,6 +13,7 @@ import { interruptiblePause, waitAtMost } from '../../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { describeConfigs } from '../../admin/configs.ts'
 import { GroupMembership, SHORT_SESSION } from '../../group-membership.ts'
+import { findGroup } from '../../groups.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
 import { isRetriableShareError, RetryBackoff } from '../../share/retry-backoff.ts'
 import { prepareShareGroup } from '../../share/share-start.ts'
@@ -43,12 +44,15 @@ class Loop {
     this.#client = client
   }
 
-  async run(step: () => Promise<void>, report: (error: Error) => void): Promise<void> {
+  /** A step that goes on for long calls `succeeded` whenever it has made progress. */
+  async run(step: (succeeded: () => void) => Promise<void>, report: (error: Error) => void): Promise<void> {
     const { clock, timeoutMs } = this.#client
     const isExpected = (error: unknown) => isRetriableShareError(error) || isFenced(error)
     const backoff = new RetryBackoff(clock, timeoutMs, report, isExpected)
     while (!this.isStopped)
-      await step().catch(error => (this.isStopped ? undefined : this.pause(backoff.failed(error))))
+      await step(() => backoff.succeeded()).catch(error =>
+        this.isStopped ? undefined : this.pause(backoff.failed(error)),
+      )
   }
 
   async pause(ms: number): Promise<void> {
@@ -151,7 +155,7 @@ class SchedulerMember {
         this.#loop.wake()
       },
     })
-    void this.#hideAbortedJobs(group).then(() => this.#loop.run(() => this.#step(), this.#report))
+    void this.#run(group)
   }
 
   close(): Promise<void> {
@@ -186,10 +190,25 @@ class SchedulerMember {
     )
   }
 
+  async #run(group: string): Promise<void> {
+    await this.#hideAbortedJobs(group)
+    // An empty group waits for more members, by default for three seconds. Jobs are due meanwhile.
+    const isEmpty = await findGroup(this.#client, scheduleTopicOf(this.#queue)).then(
+      found => !found?.members.length,
+      () => false,
+    )
+    if (isEmpty) await this.#own(SCHEDULE_PARTITIONS)
+    await this.#loop.run(() => this.#step(), this.#report)
+  }
+
   async #step(): Promise<void> {
     if (!this.#mustJoin) return this.#loop.pause(SHORT_SESSION.sessionTimeoutMs)
-    const assigned = (await this.#membership.join()).map(({ partition }) => partition)
+    const assigned = await this.#membership.join()
     this.#mustJoin = false
+    await this.#own(assigned.map(({ partition }) => partition))
+  }
+
+  async #own(assigned: readonly number[]): Promise<void> {
     for (const partition of SCHEDULE_PARTITIONS) {
       const owner = this.#owners.get(partition)
       if (this.#loop.isStopped || assigned.includes(partition) === (owner !== undefined)) continue
@@ -210,15 +229,17 @@ class PartitionOwner {
   readonly #loop: Loop
   #dispatcher: ScheduleDispatcher | undefined
 
-  /** While `isAssigned` returns false, another member may own the partition, and must not be fenced. */
+  /** While `isAssigned` returns false, another member may own the partition, and is not fenced again. */
   constructor(client: KafkaClient, options: DispatcherOptions, isAssigned: () => boolean) {
     this.#client = client
     this.#loop = new Loop(client)
-    const dispatch = async () => {
-      if (!isAssigned()) return this.#loop.pause(LOOK.minMs)
+    let isFirst = true
+    const dispatch = async (succeeded: () => void) => {
+      if (!isFirst && !isAssigned()) return this.#loop.pause(LOOK.minMs)
+      isFirst = false
       this.#dispatcher = undefined
       this.#dispatcher = await ScheduleDispatcher.open(client, options)
-      while (!this.#loop.isStopped) await this.#dispatcher.step()
+      while (!this.#loop.isStopped) await this.#dispatcher.step().then(succeeded)
     }
     void this.#loop.run(dispatch, options.report)
   }

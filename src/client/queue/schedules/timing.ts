@@ -63,7 +63,7 @@ export function dueTimeOf(options: TimingOptions, nowMs: number): DueTime | unde
   if (at !== undefined) return { at: requireTime('at', at), repetition: undefined }
   if (delayMs !== undefined) {
     if (!(typeof delayMs === 'number' && delayMs >= 0 && nowMs + delayMs <= TIME_MAX))
-      rejectArgument('delayMs', delayMs, 'a number of milliseconds from 0')
+      rejectArgument('delayMs', delayMs, `a number of milliseconds from 0 to ${TIME_MAX - nowMs}`)
     return { at: Math.ceil(nowMs + delayMs), repetition: undefined }
   }
   if (id !== undefined) throw new TypeError('id requires delayMs, at or cron: other jobs have no id')
@@ -73,7 +73,7 @@ export function dueTimeOf(options: TimingOptions, nowMs: number): DueTime | unde
 export function requireId(id: string): void {
   // UTF-8 would turn ids with different lone surrogates into the same one.
   if (typeof id !== 'string' || id === '' || id.length > ID_LENGTH_MAX || !id.isWellFormed())
-    rejectArgument('id', id, `a string with 1 to ${ID_LENGTH_MAX} characters`)
+    rejectArgument('id', id, `well-formed text with 1 to ${ID_LENGTH_MAX} characters`)
 }
 
 /** Returns a time in whole milliseconds since 1970. */
