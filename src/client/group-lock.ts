@@ -3,14 +3,16 @@
  * and its leader holds it: a coordinator changes the leader only when that one leaves, or its session
  * expires.
  *
- * It is a lease. A holder that is frozen for a whole session learns late that it has lost the lock.
+ * It is a lease. A holder that is frozen for a whole session loses it, so it must ask before each step.
  */
+import { KafkaError } from '../protocol/errors.ts'
 import { GroupMembership, SHORT_SESSION } from './group-membership.ts'
+import { findGroup } from './groups.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
 export interface GroupLock {
-  /** Throws if the lock is lost. */
-  requireHeld(): void
+  /** Asks the coordinator, and rejects if the lock is lost. */
+  requireHeld(): Promise<void>
   /** Never rejects. */
   release(): Promise<void>
 }
@@ -24,7 +26,8 @@ export async function acquireGroupLock(
   // A request to join occupies its connection until the rebalance ends.
   const client = shared.clone()
   let rebalancing = () => {}
-  const options = { group, topics: [], ...SHORT_SESSION, rebalancing: () => rebalancing() }
+  const sharing = { protocolType: 'loggerhead-lock', partitionCount: 0 }
+  const options = { group, topics: [], sharing, ...SHORT_SESSION, rebalancing: () => rebalancing() }
   const membership = new GroupMembership(client, options)
   const release = async () => {
     rebalancing = () => {}
@@ -43,13 +46,12 @@ export async function acquireGroupLock(
     throw error
   }
   const holder = membership.committer.memberId
-  let failure: unknown
-  rebalancing = () => void membership.join().catch(error => (failure = error))
+  rebalancing = () => void membership.join().catch(() => {}) // then the session expires
   return {
-    requireHeld() {
-      if (failure) throw failure
-      if (membership.committer.memberId !== holder || !membership.isLeader)
-        throw new Error(`the lock ${group} has expired, and another process may hold it`)
+    async requireHeld() {
+      const { members = [] } = (await findGroup(shared, group)) ?? {}
+      if (!members.some(({ memberId }) => memberId === holder))
+        throw new KafkaError('UNKNOWN_MEMBER_ID', `the lock ${group} has expired, so this run has stopped`)
     },
     release,
   }

@@ -29,6 +29,11 @@ export interface GroupMembershipOptions {
   group: string
   topics: readonly string[]
   assignor?: AssignorName
+  /**
+   * Set if the members consume nothing, and only share `partitionCount` partitions of each topic. Tools then
+   * show no lag for the group, and its leader needs no metadata.
+   */
+  sharing?: { readonly protocolType: string; readonly partitionCount: number }
   sessionTimeoutMs?: number
   /** The session timeout to use if the broker refuses the first one. */
   fallbackSessionTimeoutMs?: number
@@ -146,7 +151,7 @@ export class GroupMembership {
         sessionTimeoutMs: this.#sessionTimeoutMs,
         rebalanceTimeoutMs,
         memberId: this.#memberId,
-        protocolType: CONSUMER_PROTOCOL,
+        protocolType: this.#options.sharing?.protocolType ?? CONSUMER_PROTOCOL,
         protocols: [{ name: assignor, metadata: encodeSubscription(topics) }],
       },
       ({ errorCode, memberId }) => {
@@ -169,7 +174,7 @@ export class GroupMembership {
         groupId: group,
         generationId: joined.generationId,
         memberId: joined.memberId,
-        protocolType: CONSUMER_PROTOCOL,
+        protocolType: this.#options.sharing?.protocolType ?? CONSUMER_PROTOCOL,
         protocolName: joined.protocolName,
         assignments: isLeader ? await this.#assign(joined) : [],
       },
@@ -185,8 +190,12 @@ export class GroupMembership {
       topics: decodeSubscription(metadata),
     }))
     const topics = [...new Set(subscribers.flatMap(({ topics }) => topics))]
-    const views = await this.#client.refresh(topics)
-    const counts = new Map(views.map(({ name, partitions }) => [name, partitions.length]))
+    const { sharing } = this.#options
+    const counts = new Map(
+      sharing
+        ? topics.map(name => [name, sharing.partitionCount])
+        : (await this.#client.refresh(topics)).map(({ name, partitions }) => [name, partitions.length]),
+    )
     const assign = assignors[(protocolName ?? 'range') as AssignorName]
     return [...assign(subscribers, counts)].map(([memberId, partitions]) => ({
       memberId,

@@ -81,8 +81,10 @@ async function sendLetters(
   const topics = new Set((await fetchShareOffsets(client, group)).map(({ topic }) => topic))
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
   for await (const batch of new PartitionFetcher(client, positions).batches()) {
-    lock?.requireHeld()
+    await lock?.requireHeld()
     await redrive.send(batch)
+    // Another run may have moved the bookmark further.
+    await lock?.requireHeld()
     const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
     const offset = Math.min(batch.nextOffset, endOffset)
     if (!options.dry) await alterShareOffsets(client, bookmark, [{ ...batch, offset }])

@@ -118,6 +118,18 @@ test('redrives that run at the same time send each dead letter once', async () =
   ])
 })
 
+test('a redrive that has lost its lock stops, and leaves the bookmark alone', async () => {
+  const { broker, cli, json, reject } = await start()
+  await reject(2)
+  const slow = broker.faults.delay('Produce', 2_000, { times: 1 })
+  const frozen = cli('group redrive mailer')
+  await expect.poll(() => slow.hits).toBe(1)
+  const { members } = (await broker.group('mailer.redrive.lock'))!
+  await broker.expireMember('mailer.redrive.lock', members[0]!.id)
+  expect(await frozen).toMatchObject({ code: 1, notes: [expect.stringContaining('has expired')] })
+  expect(await json('group describe mailer.redrive')).toMatchObject([{ totalLag: 2 }])
+})
+
 test('redrive takes the copy of a record that is gone', async () => {
   const { broker, lines, reject } = await start('errors.deadletterqueue.copy.record.enable=true')
   await reject(1)
