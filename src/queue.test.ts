@@ -142,6 +142,23 @@ test('scheduled jobs are listed by time, and promoted up to a time with all thei
   expect(await mails.scheduled()).toMatchObject([{ at: Date.parse('2100-12-31T15:00Z') }])
 })
 
+test('a forged schedule header harms neither the handler nor the other scheduled jobs', async () => {
+  await using broker = await createBroker()
+  const brokers = [broker.address]
+  await using mails = await openQueue({ brokers, topic: 'mails' })
+  const { id } = await mails.add({ delayMs: 60_000 })
+  const forged = (text: string) => ({ value: '', headers: { 'loggerhead.schedule': text } })
+  await broker.produce('mails.schedules', { key: 'job:a:b', ...forged('{"format":1,"at":1,"key":null}') })
+  expect(await mails.scheduled()).toMatchObject([{ id }])
+  await Promise.all(['{', 'null', '{"id":1}'].map(text => mails.add(forged(text))))
+  const schedules: unknown[] = []
+  await using _worker = await work({ brokers, ...group, schedules: false }, job =>
+    schedules.push(job.schedule),
+  )
+  await broker.waitForNoLag('mailer')
+  expect(schedules).toEqual([undefined, undefined, undefined])
+})
+
 test('add refuses a timing that is impossible or ambiguous, and stores nothing', async () => {
   await using broker = await createBroker()
   await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
@@ -189,8 +206,8 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   }
   const users = { admin: 'secret', app: 'secret', mailer: 'secret' }
   await using broker = await createBroker({ topics: ['mails'], users, config })
-  const allow = async (user: string, rule: string) => {
-    const line = `acl create --allow-principal User:${user} --operation ${rule} --user admin -b ${broker.address}`
+  const allow = async (user: string, rule: string, effect = 'allow') => {
+    const line = `acl create --${effect}-principal User:${user} --operation ${rule} --user admin -b ${broker.address}`
     const { code, notes } = await runCommand(line.split(' '), { env: { LOGGERHEAD_PASSWORD: 'secret' } })
     expect(code, notes.join()).toBe(0)
   }
@@ -220,6 +237,13 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   await allow('mailer', 'write --topic mails')
   await using _worker = await work(options, job => values.push(String(job.value)))
   await expect.poll(() => values).toEqual(['due'])
+
+  // A worker that loses a right must not keep its share of the jobs from the others.
+  await using _other = await work({ ...options, ...as('admin') }, job => values.push(String(job.value)))
+  await broker.waitForGroup('mails.schedules', { members: 2, timeoutMs: 30_000 })
+  await allow('mailer', 'write --topic mails', 'deny')
+  await Promise.all(Array.from({ length: 40 }, () => mails.add({ delayMs: 0 })))
+  await expect.poll(() => values).toHaveLength(41)
 })
 
 test('a worker does not start without its topic, its group or its broker', async () => {

@@ -6,6 +6,7 @@ import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import { openQueue, work } from '../../src/queue.ts'
 import { QueueMember, testClientFor } from '../support/clients/heartbeat-member.ts'
 import { startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
+import { freePort } from '../support/harness/process.ts'
 
 const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
 
@@ -64,4 +65,22 @@ test('a restored broker has the scheduled jobs, and a cancellation after the res
   await expect.poll(() => jobs).toEqual(['done', 'due'])
   expect(await after.promoteAll()).toBe(1)
   await expect.poll(() => jobs).toEqual(['done', 'due', 'waiting'])
+})
+
+test('a worker that runs during a restore delivers the jobs that are scheduled again', {
+  tags: 'system',
+}, async () => {
+  const [dataDir, to, port] = [await temporaryFolder(), await temporaryFolder(), await freePort()]
+  const { broker } = await startLiveBroker({ dataDir, port, topics: ['mails'], config })
+  const brokers = [broker.address]
+  await using queue = await openQueue({ brokers, topic: 'mails' })
+  await queue.add({ delayMs: 0 })
+  const world = { disk: new NodeDisk(), clock: new NodeClock({ keepsAlive: true }) }
+  await backUp({ ...world, from: [dataDir], to, onBytes() {}, onCheck() {} })
+  await using _worker = await work({ brokers, group: 'mailer', topics: ['mails'], onError() {} }, () => {})
+  await expect.poll(() => queue.scheduled()).toEqual([])
+  await broker.close()
+
+  const { broker: restored } = await startLiveBroker({ dataDir: to, port, config })
+  await expect.poll(() => restored.records('mails')).toHaveLength(1)
 })

@@ -1,5 +1,6 @@
 /** The queue that `openQueue` returns. It checks arguments, and writes to the topic or its schedules. */
 import { isObject, rejectArgument, requireInteger, requireOptions } from '../../base/arguments.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { encodeRecord, listHeaders, type NewRecord, RECORD_FIELDS } from '../../protocol/new-record.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import type { KafkaClient } from '../kafka-client.ts'
@@ -156,6 +157,8 @@ class JobQueue implements Queue {
   readonly #jobs: JobSender
   readonly #schedules: JobSender
   readonly #calls = new Set<Promise<unknown>>()
+  /** Promotions would fence each other. */
+  readonly #promotions = new Semaphore(1)
   #isClosed = false
 
   constructor(client: KafkaClient, topic: string, jobs: JobSender) {
@@ -206,22 +209,19 @@ class JobQueue implements Queue {
       requireOptions(filter, ['id', 'until', 'limit'], 'scheduled')
       const { limit = Number.MAX_SAFE_INTEGER } = filter
       requireInteger('limit', limit)
-      return listScheduledJobs(client, this.#topic, selectionOf(filter), limit)
+      const selection = selectionOf(filter)
+      return client.retry(() => listScheduledJobs(client, this.#topic, selection, limit))
     })
   }
 
-  promote(id: string): Promise<boolean> {
-    return this.#withOwnClient(async client => {
-      requireId(id)
-      return (await promoteScheduledJobs(client, this.#topic, selectionOf({ id }))) > 0
-    })
+  async promote(id: string): Promise<boolean> {
+    requireId(id)
+    return (await this.#promote(selectionOf({ id }))) > 0
   }
 
-  promoteAll(filter: Pick<ScheduleFilter, 'until'> = {}): Promise<number> {
-    return this.#withOwnClient(client => {
-      requireOptions(filter, ['until'], 'promoteAll')
-      return promoteScheduledJobs(client, this.#topic, selectionOf(filter))
-    })
+  async promoteAll(filter: Pick<ScheduleFilter, 'until'> = {}): Promise<number> {
+    requireOptions(filter, ['until'], 'promoteAll')
+    return this.#promote(selectionOf(filter))
   }
 
   async close(): Promise<void> {
@@ -232,6 +232,12 @@ class JobQueue implements Queue {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #promote(selection: JobSelection): Promise<number> {
+    return this.#withOwnClient(client =>
+      this.#promotions.run(() => promoteScheduledJobs(client, this.#topic, selection)),
+    )
   }
 
   #schedule(id: string, record: OutgoingRecord): Promise<unknown> {

@@ -143,7 +143,14 @@ export class RunningJob implements Job {
 
   get schedule(): Job['schedule'] {
     const text = this.#delivery.record.headers.findLast(isScheduleHeader)?.value
-    return text ? JSON.parse(String(text)) : undefined
+    if (!text) return undefined
+    // Any producer can write such a header.
+    try {
+      const { id, at } = JSON.parse(String(text))
+      return typeof id === 'string' && typeof at === 'number' ? { id, at } : undefined
+    } catch {
+      return undefined
+    }
   }
 
   get signal(): AbortSignal {

@@ -12,6 +12,7 @@
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { describeConfigs } from '../admin/configs.ts'
 import { findGroup } from '../groups.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
@@ -79,6 +80,7 @@ export interface Worker extends AsyncDisposable {
   close(): Promise<void>
 }
 
+const ISOLATION = 'share.isolation.level'
 const JOB_TIMEOUT_MS = 300_000
 const CLOSE_TIMEOUT_MS = 30_000
 /** Suspects wait this long for a handler that has timed out. It may never end. */
@@ -127,6 +129,7 @@ class JobRunner implements Worker {
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
   #scheduler: JobScheduler | undefined
+  #isolationError: Error | undefined
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -153,7 +156,7 @@ class JobRunner implements Worker {
   }
 
   async start(): Promise<void> {
-    const { group, topics, concurrency = 1, schedules = true, onError } = this.#options
+    const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
       await this.#prepare()
       await this.#consumer.start()
@@ -164,7 +167,11 @@ class JobRunner implements Worker {
     this.#consumer.request(concurrency)
     // Only now does a new group have its start offsets. It would skip jobs that were delivered before.
     if (schedules)
-      this.#scheduler = new JobScheduler(this.#client, { group, topics: [...new Set(topics)], onError })
+      this.#scheduler = new JobScheduler(this.#client, {
+        topics: [...new Set(topics)],
+        findIsolationError: () => this.#isolationError,
+        onError,
+      })
   }
 
   close(): Promise<void> {
@@ -176,8 +183,22 @@ class JobRunner implements Worker {
     return this.close()
   }
 
-  #prepare(): Promise<void> {
-    return prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
+  async #prepare(): Promise<void> {
+    await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
+    this.#isolationError = await this.#skipAbortedJobs().catch(error => error)
+  }
+
+  /**
+   * By default, a share group also gets the jobs of aborted transactions, and so would run scheduled ones
+   * twice. A level that somebody has chosen for the group stays. Only scheduled jobs make a failure an error.
+   */
+  async #skipAbortedJobs(): Promise<void> {
+    const { group, topics } = this.#options
+    const read = () => describeConfigs(this.#client, { type: 'group', name: group }, [ISOLATION])
+    const [setting] = await this.#client.retry(read).catch(() => [])
+    if (setting?.source === 'group') return
+    const config = { [ISOLATION]: 'read_committed' }
+    await prepareShareGroup(this.#client, { group, topics, config, allowCreate: false })
   }
 
   /** A reset deletes the group with its settings. Without `from`, the new one would skip jobs. */

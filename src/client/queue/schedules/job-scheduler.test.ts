@@ -5,6 +5,8 @@ import { expect, test } from 'vitest'
 import { ScheduledQueue } from '../../../../test/support/fixtures/scheduled-queue.ts'
 import { configure, readAll } from '../../../../test/workloads/topics.ts'
 import { Bottleneck } from '../../../base/memory/bottleneck.ts'
+import { DescribeGroups } from '../../../protocol/messages/describe-groups.ts'
+import { decodeAssignment } from '../../consumer-protocol.ts'
 import { describeGroup } from '../../groups.ts'
 import { growTopics } from '../../topics.ts'
 
@@ -81,6 +83,10 @@ test('a job that the topic refuses is reported and kept, and the others pass it'
     await fixture.ran(101)
     await fixture.cluster.pause(5_000)
     expect([fixture.runs.length, new Set(fixture.values).size]).toEqual([101, 101])
+    // The refusals have left aborted copies in the topic.
+    await using _late = await fixture.work('late', { group: 'late', schedules: false })
+    await fixture.cluster.pause(5_000)
+    expect(fixture.runs).toHaveLength(202)
   }))
 
 test('workers share the partitions, and take over those of one that is killed or closed', () =>
@@ -89,8 +95,10 @@ test('workers share the partitions, and take over those of one that is killed or
     await Promise.all(numbers(300).map(value => queue.add({ value, at: start + 100 * value })))
     const [, second] = await Promise.all(['a', 'b', 'c'].map(name => fixture.work(name)))
     await fixture.cluster.pause(start + 2_000 - fixture.now)
-    const { members } = await describeGroup(fixture.cluster.client, 'jobs.schedules')
-    expect(members.map(({ assigned }) => assigned.length).sort()).toEqual([1, 1, 2])
+    const { groups } = await fixture.cluster.ask(1, DescribeGroups, { groups: ['jobs.schedules'] })
+    const shares = groups[0]!.members.map(({ memberAssignment }) => decodeAssignment(memberAssignment).length)
+    // Tools would show an ever growing lag for a group of consumers.
+    expect([shares.sort(), groups[0]!.protocolType]).toEqual([[1, 1, 2], 'loggerhead-scheduler'])
     await second!.close()
     await fixture.cluster.pause(8_000)
     expect(Math.max(...latenessOf(fixture))).toBeLessThan(2_000)
@@ -141,7 +149,7 @@ test('a record of another format is reported and stays, and the jobs behind it r
   play(async (fixture, queue) => {
     await queue.cancel('creates the topic')
     await configure(fixture.cluster.client, 'topic', 'jobs.schedules', { 'cleanup.policy': 'delete' })
-    await fixture.cluster.produce('jobs.schedules', ['foreign'], 1)
+    await fixture.cluster.produce('jobs.schedules', ['foreign', 'another'], 1)
     await Promise.all(numbers(20).map(value => queue.add({ value, delayMs: 0 })))
     await using _worker = await fixture.work()
     await fixture.ran(20)
@@ -220,4 +228,33 @@ test('a worker is neither slowed down nor alarmed by frequent promotions', () =>
       await fixture.cluster.pause(2_000)
     }
     expect([Math.max(...latenessOf(fixture).slice(3)) < 500, fixture.errors]).toEqual([true, []])
+  }))
+
+test('a slow link delays a backlog, but lets no transaction expire', () =>
+  play(async (fixture, queue) => {
+    await Promise.all(numbers(600).map(() => queue.add({ value: 'x'.repeat(10_000), delayMs: 0 })))
+    const slow = new Bottleneck({ bytesPerSecond: 100_000, delayMs: 1 }, () => fixture.now)
+    fixture.cluster.simulation.network.throttle('worker', 'broker-1', slow)
+    await using _worker = await fixture.work()
+    await fixture.ran(600, 120_000)
+    expect(await readAll(fixture.cluster.client, 'jobs', 1, 'read-uncommitted')).toHaveLength(600)
+  }))
+
+test('a repeating job goes on when a clock that was ahead is corrected', () =>
+  play(async (fixture, queue) => {
+    await queue.add({ id: 'report', cron: '* * * * *' })
+    await using _worker = await fixture.work()
+    fixture.host('worker').setClockError(50 * 60_000)
+    await fixture.ran(1)
+    fixture.host('worker').setClockError(0)
+    await fixture.ran(3, 130_000)
+    for (const ms of latenessOf(fixture).slice(1)) expect(ms).toSatisfy(ms => ms >= 0 && ms < 200)
+  }))
+
+test('concurrent promotions succeed, and each job counts for one of them', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work()
+    const jobs = await Promise.all(numbers(100).map(() => queue.add({ delayMs: 1e9 })))
+    const results = await Promise.all([...jobs, ...jobs].map(({ id }) => queue.promote(id)))
+    expect([results.filter(Boolean).length, (await fixture.delivered()).length]).toEqual([100, 100])
   }))

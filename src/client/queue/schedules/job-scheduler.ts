@@ -8,31 +8,28 @@
  * A worker creates nothing for a topic without scheduled jobs. It only asks whether they have appeared.
  */
 import { backoffMs } from '../../../base/backoff.ts'
-import { errorMessageOf } from '../../../base/built-ins.ts'
 import { interruptiblePause, waitAtMost } from '../../../base/clock.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
-import { describeConfigs } from '../../admin/configs.ts'
+import type { KnownTopic } from '../../cluster-view.ts'
 import { GroupMembership, SHORT_SESSION } from '../../group-membership.ts'
 import { findGroup } from '../../groups.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
 import { isRetriableShareError, RetryBackoff } from '../../share/retry-backoff.ts'
-import { prepareShareGroup } from '../../share/share-start.ts'
 import { type DispatcherOptions, isFenced, ScheduleDispatcher } from './schedule-dispatcher.ts'
 import { SCHEDULE_PARTITIONS, scheduleTopicOf } from './schedule-topic.ts'
 
 export interface JobSchedulerOptions {
-  /** The worker's share group. */
-  readonly group: string
   readonly topics: readonly string[]
+  /** Returns why the worker's group may get the jobs of aborted transactions, if it may. */
+  findIsolationError(): Error | undefined
   /** Must not throw. */
   onError(error: Error): void
 }
 
 /** The pauses between two looks for schedule topics. They are short at first, because tests are short. */
 const LOOK = { minMs: 25, maxMs: 1_000, factor: 1.3 }
-/** A broker logs each request that it denies. */
-const DENIED_LOOK_MS = 60_000
-const ISOLATION = 'share.isolation.level'
+/** The pauses of a worker that lacks a right. A broker logs each request that it denies. */
+const DENIED = { minMs: 5_000, maxMs: 60_000 }
 
 /** Repeats a step until it is stopped, and pauses after each failure. */
 class Loop {
@@ -74,8 +71,8 @@ export class JobScheduler {
   readonly #options: JobSchedulerOptions
   readonly #loop: Loop
   readonly #members = new Map<string, SchedulerMember>()
-  /** The topics whose schedules the user may not see, each with the time for the next look. */
-  readonly #denied = new Map<string, number>()
+  /** The topics for which the user has lacked a right, each with the time for the next look. */
+  readonly #denied = new Map<string, { readonly times: number; readonly untilMs: number }>()
   #looks = 0
 
   /** Starts the scheduler. The caller closes the client, after `close`. */
@@ -96,30 +93,37 @@ export class JobScheduler {
 
   async #look(): Promise<void> {
     const { clock, view } = this.#client
-    const queues = this.#options.topics.filter(queue => (this.#denied.get(queue) ?? 0) <= clock.mono())
+    const queues = this.#options.topics.filter(
+      queue => (this.#denied.get(queue)?.untilMs ?? 0) <= clock.mono(),
+    )
     if (queues.length > 0) await this.#client.refresh(queues.map(scheduleTopicOf))
-    for (const queue of queues) {
-      const { errorCode, topicId } = view.topics.get(scheduleTopicOf(queue))!
-      const member = this.#members.get(queue)
-      const isOther = errorCode === ErrorCode.NONE && topicId !== member?.topicId
-      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#deny(queue)
-      else this.#denied.delete(queue)
-      if (member && (isOther || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
-        await member.close()
-        this.#members.delete(queue)
-        this.#looks = 0
-      }
-      if (isOther && !this.#loop.isStopped)
-        this.#members.set(queue, new SchedulerMember(this.#client, this.#options, queue, topicId))
-    }
+    for (const queue of queues) await this.#update(queue, view.topics.get(scheduleTopicOf(queue))!)
     await this.#loop.pause(backoffMs(this.#looks++, LOOK))
   }
 
-  #deny(queue: string): void {
-    const text = `this worker delivers no scheduled jobs: access to ${scheduleTopicOf(queue)} is denied`
-    if (!this.#denied.has(queue))
+  /** A worker that lacks a right leaves the group for a while, so that the others get its partitions. */
+  async #update(queue: string, { name, errorCode, topicId }: KnownTopic): Promise<void> {
+    const member = this.#members.get(queue)
+    const isHidden = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    const isDenied = isHidden || member?.isDenied
+    const isOther = errorCode === ErrorCode.NONE && topicId !== member?.topicId
+    if (isHidden && (member || !this.#denied.has(queue))) {
+      const text = `this worker delivers no scheduled jobs: access to ${name} is denied`
       this.#options.onError(new Error(`${text}. Allow it, or set schedules: false`))
-    this.#denied.set(queue, this.#client.clock.mono() + DENIED_LOOK_MS)
+    }
+    if (member && (isDenied || isOther || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
+      await member.close()
+      this.#members.delete(queue)
+      this.#looks = 0
+    }
+    if (isDenied) {
+      const times = this.#denied.get(queue)?.times ?? 0
+      this.#denied.set(queue, {
+        times: times + 1,
+        untilMs: this.#client.clock.mono() + backoffMs(times, DENIED),
+      })
+    } else if (isOther && !this.#loop.isStopped)
+      this.#members.set(queue, new SchedulerMember(this.#client, this.#options, queue, topicId))
   }
 }
 
@@ -134,28 +138,36 @@ class SchedulerMember {
   readonly #membership: GroupMembership
   readonly #report: (error: Error) => void
   readonly #owners = new Map<number, PartitionOwner>()
+  isDenied = false
   #mustJoin = true
   #closing: Promise<void> | undefined
 
-  constructor(shared: KafkaClient, { group, onError }: JobSchedulerOptions, queue: string, topicId: string) {
+  constructor(shared: KafkaClient, options: JobSchedulerOptions, queue: string, topicId: string) {
     const name = scheduleTopicOf(queue)
     this.topicId = topicId
     this.#shared = shared
     this.#client = shared.clone()
     this.#queue = queue
     this.#loop = new Loop(this.#client)
-    this.#report = cause =>
-      onError(new Error(`scheduled jobs of ${queue}: ${explain(cause, name)}`, { cause }))
+    this.#report = cause => {
+      const isDenial = cause instanceof KafkaError && cause.error.endsWith('AUTHORIZATION_FAILED')
+      if (isDenial && this.isDenied) return
+      this.isDenied ||= isDenial
+      options.onError(new Error(`scheduled jobs of ${queue}: ${explain(cause, name)}`, { cause }))
+    }
+    const isolationError = options.findIsolationError()
+    if (isolationError) this.#report(new Error(`a crash can repeat them: ${isolationError.message}`))
     this.#membership = new GroupMembership(this.#client, {
       group: name,
       topics: [name],
+      sharing: { protocolType: 'loggerhead-scheduler', partitionCount: SCHEDULE_PARTITIONS.length },
       ...SHORT_SESSION,
       rebalancing: () => {
         this.#mustJoin = true
         this.#loop.wake()
       },
     })
-    void this.#run(group)
+    void this.#run()
   }
 
   close(): Promise<void> {
@@ -172,26 +184,7 @@ class SchedulerMember {
     await waitAtMost(clock, timeoutMs, left, 'scheduler-close')
   }
 
-  /**
-   * By default, a share group also gets the jobs of a transaction that a crash has aborted, and so runs them
-   * twice. A level that somebody has chosen for the group stays.
-   */
-  async #hideAbortedJobs(group: string): Promise<void> {
-    const client = this.#client
-    const read = () => describeConfigs(client, { type: 'group', name: group }, [ISOLATION])
-    const [setting] = await client.retry(read).catch(() => [])
-    if (setting?.source === 'group') return
-    const config = { [ISOLATION]: 'read_committed' }
-    await prepareShareGroup(client, { group, topics: [this.#queue], config, allowCreate: false }).catch(
-      error => {
-        if (!this.#loop.isStopped)
-          this.#report(new Error(`a crash can repeat them: ${errorMessageOf(error)}`))
-      },
-    )
-  }
-
-  async #run(group: string): Promise<void> {
-    await this.#hideAbortedJobs(group)
+  async #run(): Promise<void> {
     // An empty group waits for more members, by default for three seconds. Jobs are due meanwhile.
     const isEmpty = await findGroup(this.#client, scheduleTopicOf(this.#queue)).then(
       found => !found?.members.length,

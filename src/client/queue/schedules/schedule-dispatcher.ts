@@ -16,13 +16,13 @@ import { errorMessageOf } from '../../../base/built-ins.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
-import { isRecordError, type OutgoingRecord } from '../../producer.ts'
+import { isRecordError, type OutgoingRecord, sizeOfAll } from '../../producer.ts'
 import { TransactionalProducer } from '../../records/transactional-producer.ts'
 import { requireNamedTopic } from '../../share/share-start.ts'
 import { BATCH_BYTES, METADATA_AGE_MS, SCHEDULE_HEADER } from '../job.ts'
 import { ScheduleLog, TRANSACTION_TIMEOUT_MS } from './schedule-log.ts'
 import { contentOf } from './schedule-record.ts'
-import type { WaitingJob } from './schedule-table.ts'
+import { isMisdated, type WaitingJob } from './schedule-table.ts'
 import { findScheduleTopic, scheduleTopicOf } from './schedule-topic.ts'
 import { findNextRun } from './timing.ts'
 
@@ -35,7 +35,10 @@ export interface DispatcherOptions {
 }
 
 /** The limits of one transaction. Its jobs are in memory. */
-export const ROUND = { jobs: 500, bytes: 4 << 20 }
+export const ROUND = { jobs: 500, bytes: 1 << 20 }
+/** A quota or a slow link must not let transactions expire. So they grow only while they are quick. */
+const FIRST_ROUND_BYTES = 32 << 10
+const QUICK_MS = TRANSACTION_TIMEOUT_MS / 30
 /** The longest wait for records. A wall clock that jumps forward is noticed after this time. */
 const WAIT_MS_MAX = 5_000
 
@@ -56,6 +59,7 @@ export class ScheduleDispatcher {
   readonly #producer: TransactionalProducer
   /** Halved after a refusal, until the refused job is alone. */
   #jobsMax = ROUND.jobs
+  #bytesMax = FIRST_ROUND_BYTES
   #refreshesMs = 0
   #transaction: Promise<unknown> = Promise.resolve()
 
@@ -101,6 +105,7 @@ export class ScheduleDispatcher {
   async step(): Promise<void> {
     const { table } = this.#log
     const nowMs = this.#client.clock.wall()
+    table.wakeMisdated(nowMs)
     if (table.readyAt > nowMs) {
       await this.#log.poll(Math.min(Math.ceil(table.readyAt - nowMs), WAIT_MS_MAX))
       return
@@ -122,24 +127,29 @@ export class ScheduleDispatcher {
     }
   }
 
-  /** Delivers jobs before their time. Skips those that have run, or have changed, since they were listed. */
-  async promote(jobs: readonly WaitingJob[]): Promise<void> {
+  /**
+   * Delivers jobs before their time, and calls `promoted` with the number of those in each transaction. Skips
+   * those that have run, or have changed, since they were listed.
+   */
+  async promote(jobs: readonly WaitingJob[], promoted: (count: number) => void): Promise<void> {
     const isWaiting = ({ id, offset, at }: WaitingJob) => {
       const job = this.#log.table.find(id)
       return job?.offset === offset && job.at === at
     }
     const left = jobs.values().filter(isWaiting)
     const next = () => this.#fillRound(() => left.next().value?.id)
-    for (let ids = next(); ids.length > 0; ids = next())
+    for (let ids = next(); ids.length > 0; ids = next()) {
       await this.#settle(ids, Number.POSITIVE_INFINITY).catch(error => {
         const name = ids.length === 1 ? ids[0]! : `${ids[0]} or one of ${ids.length - 1} others`
         throw error instanceof RefusedJob ? this.#refusal(name, error, 'it stays scheduled') : error
       })
+      promoted(ids.length)
+    }
   }
 
   #fillRound(take: () => string | undefined): string[] {
     const ids: string[] = []
-    for (let bytes = 0; ids.length < this.#jobsMax && bytes < ROUND.bytes; ) {
+    for (let bytes = 0; ids.length < this.#jobsMax && bytes < this.#bytesMax; ) {
       const id = take()
       if (id === undefined) break
       ids.push(id)
@@ -157,11 +167,15 @@ export class ScheduleDispatcher {
     const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
     const marks = ids.flatMap(id => {
       const job = table.find(id)
-      const nextAt = job && job.at <= dueByMs ? nextRunAfter(job, nowMs) : job?.at
-      return table.marksFor(id, nextAt, nowMs)
+      return table.marksFor(id, job && nextRunOf(job, dueByMs, nowMs), nowMs)
     })
+    const beganMs = this.#client.clock.mono()
     this.#transaction = this.#transact(deliveries, marks)
     await this.#transaction
+    const bytes = sizeOfAll(deliveries)
+    const isQuick = this.#client.clock.mono() - beganMs < QUICK_MS
+    const wanted = isQuick ? Math.max(this.#bytesMax, 2 * bytes) : Math.max(bytes / 2, FIRST_ROUND_BYTES)
+    this.#bytesMax = Math.min(wanted, ROUND.bytes)
   }
 
   async #refreshQueue(): Promise<void> {
@@ -204,10 +218,16 @@ export class ScheduleDispatcher {
   }
 }
 
-/** Missed runs are not made up for, and a promoted run takes the place of the one that was next. */
-function nextRunAfter({ at, repetition }: WaitingJob, nowMs: number): number | undefined {
+/**
+ * Returns the time of a job's next run after this round, if any. Missed runs are not made up for, and a
+ * promoted run takes the place of the one that was next.
+ */
+function nextRunOf(job: WaitingJob, dueByMs: number, nowMs: number): number | undefined {
+  const { at, repetition } = job
+  const isDue = at <= dueByMs
+  if (!isDue && !isMisdated(job, nowMs)) return at
   try {
-    return repetition && findNextRun(repetition, Math.max(at, nowMs))
+    return repetition && findNextRun(repetition, isDue ? Math.max(at, nowMs) : nowMs)
   } catch (error) {
     // The process that added the job may know a time zone that this one lacks.
     throw new RefusedJob(errorMessageOf(error), { cause: error })

@@ -1,6 +1,9 @@
 /**
  * Reads one partition of a schedule topic: its committed records into a table, and the content of single
  * jobs. It fetches only when it is asked to, so the table never changes while the caller works with it.
+ *
+ * A log is read over one connection. Behind another one, the partition may have lost records that the table
+ * has, through a restore or an unclean election. The caller then gets a retriable error, and begins again.
  */
 import { errorMessageOf } from '../../../base/built-ins.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -40,10 +43,12 @@ export class ScheduleLog {
   readonly #client: KafkaClient
   readonly #topicId: string
   readonly #unreadable: (error: Error) => void
+  #connection: BrokerConnection | undefined
+  #hasReported = false
   #position = 0
   #startOffset = 0
 
-  /** `unreadable` is called for each record that has another format. The record stays in the topic. */
+  /** `unreadable` is called for the first record that has another format. Such records stay in the topic. */
   constructor(client: KafkaClient, topic: KnownTopic, partition: number, unreadable: (error: Error) => void) {
     this.#client = client
     this.topic = topic.name
@@ -120,7 +125,9 @@ export class ScheduleLog {
       const event = parseScheduleEvent(record)
       if (event) this.table.apply(event, record.offset, record.timestamp)
     } catch (error) {
-      this.#unreadable(new Error(`${this.#place(record.offset)} is skipped: ${errorMessageOf(error)}`))
+      const text = `${this.#place(record.offset)} is skipped: ${errorMessageOf(error)}`
+      if (!this.#hasReported) this.#unreadable(new Error(`${text}. Further such records are skipped too`))
+      this.#hasReported = true
     }
   }
 
@@ -130,9 +137,18 @@ export class ScheduleLog {
 
   /** Follows the leader. An offset before the start of the partition gets a response without records. */
   async #fetch(offset: number, maxBytes: number, waitMs: number): Promise<Fetched> {
-    const ask = async (connection: BrokerConnection) =>
-      new Map([[topicPartitionKey(this), await this.#fetchOnce(connection, offset, maxBytes, waitMs)]])
+    let used: BrokerConnection | undefined
+    const ask = async (connection: BrokerConnection) => {
+      used = connection
+      const waitsMs = connection === this.#connection ? waitMs : 0
+      return new Map([
+        [topicPartitionKey(this), await this.#fetchOnce(connection, offset, maxBytes, waitsMs)],
+      ])
+    }
     const [outcome] = await sendToLeaders(this.#client, [this], ask, { trustsView: true })
+    this.#connection ??= used
+    if (used && used !== this.#connection)
+      throw new KafkaError('NETWORK_EXCEPTION', `the connection to the leader of ${this.topic} was lost`)
     if (!(outcome instanceof KafkaError)) return outcome!
     if (outcome.error !== 'OFFSET_OUT_OF_RANGE') throw outcome
     const [{ start, end }] = (await readBounds(this.#client, [this])) as [OffsetBounds]

@@ -110,7 +110,8 @@ function envelopeOf({ headers: [first] }: BatchRecord): Envelope {
   if (String(first?.key) !== SCHEDULE_HEADER) throw new Error(`it lacks the header ${SCHEDULE_HEADER}`)
   const envelope: Envelope = JSON.parse(String(first?.value))
   if (envelope.format !== FORMAT) throw new Error(`it has the format ${envelope.format}: upgrade loggerhead`)
-  if (typeof (envelope.key ?? '') !== 'string') throw new Error('the key of its job is no string')
+  if (envelope.key !== undefined && typeof envelope.key !== 'string')
+    throw new Error('the key of its job is no string')
   return envelope
 }
 

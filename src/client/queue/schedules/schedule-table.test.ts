@@ -102,10 +102,19 @@ test('a refused job waits longer after each failure, until it is replaced', () =
   partition.add('large', 10)
   const table = partition.replay()
   expect([table.postpone('large', 10), table.postpone('large', 1_010), table.readyAt]).toEqual([
-    1e3, 2e3, 3_010,
+    1e3, 4e3, 5_010,
   ])
   partition.add('large', 500)
   expect(partition.replay(table, 1).readyAt).toBe(500)
+})
+
+test('a job whose record was stored twice is not taken for its own predecessor', () => {
+  const partition = new Partition()
+  partition.add('a', 5_000)
+  partition.records.push(partition.records[0])
+  partition.records.push(...partition.replay().marksFor('a', 5_000, 0))
+  partition.compact()
+  expect(partition.jobs).toEqual(['a@5000'])
 })
 
 test('the jobs before the start of the partition are forgotten', () => {

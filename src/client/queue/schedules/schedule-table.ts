@@ -21,6 +21,8 @@ export interface WaitingJob extends DueTime {
   readonly id: string
   readonly offset: number
   readonly bytes: number
+  /** The time by the clock that has computed `at`. */
+  readonly decidedAt: number
 }
 
 /** A record of `add` or, without `due`, of `cancel`. */
@@ -31,15 +33,18 @@ interface Version {
   readonly due: DueTime | undefined
   /** The time of the next run, if a worker has stored one. */
   nextAt: number | undefined
+  /** The timestamp of the record with `nextAt`, or else of the version's own. */
+  decidedAt: number
 }
 
 interface Slot {
   readonly id: string
-  /** The versions, oldest first. A slot without any is deleted. */
-  readonly versions: Version[]
+  last: Version
+  /** The replaced versions, oldest first. Most slots have none. */
+  older: Map<string, Version> | undefined
   /** The time from which replaced and cancelled versions should be removed. */
   tidyAt: number
-  /** Set while the topic refuses the job. */
+  /** Overrides the time at which the slot is ready, as while the topic refuses the job. */
   retry: { readonly at: number; readonly failures: number } | undefined
   /** The slot's entry in the heap. Its other entries are outdated. */
   alarm: Alarm | undefined
@@ -53,47 +58,71 @@ interface Alarm {
 
 /** Replaced versions wait this long, so that many share a transaction. */
 const TIDY_AFTER_MS = 1_000
-const RETRY = { minMs: 1_000, maxMs: 300_000 }
+const RETRY = { minMs: 1_000, maxMs: 300_000, factor: 4 }
+/** Clocks may differ by this much without being wrong. */
+const CLOCK_SKEW_MS = 60_000
 
 export const byTime = (a: Pick<Alarm, 'at' | 'offset'>, b: Pick<Alarm, 'at' | 'offset'>) =>
   a.at - b.at || a.offset - b.offset
+
+/** Returns whether a clock that was ahead has chosen the next run of a job, which may so skip many. */
+export function isMisdated({ repetition, decidedAt }: WaitingJob, nowMs: number): boolean {
+  return repetition !== undefined && decidedAt > nowMs + CLOCK_SKEW_MS
+}
 
 export class ScheduleTable {
   readonly #slots = new Map<string, Slot>()
   /** The slots that need a new alarm. They get it late, because a replay removes most of them first. */
   readonly #changed = new Set<Slot>()
   #alarms = new Heap<Alarm>(byTime)
+  /** No repeating job has a later `decidedAt`. */
+  #lastDecidedAt = 0
 
   /** Replays a record. `timestamp` is the record's. */
   apply(event: ScheduleEvent, offset: number, timestamp: number): void {
     const { id, version } = event
     const slot = this.#slots.get(id)
-    if (event.kind === 'job' || event.kind === 'cancel') {
-      const [due, bytes] = event.kind === 'job' ? [event.due, event.bytes] : [undefined, 0]
-      this.#add(id, { version, offset, bytes, due, nextAt: undefined }, timestamp + TIDY_AFTER_MS)
+    const known = slot?.last.version === version ? slot.last : slot?.older?.get(version)
+    if (event.kind === 'next' || (event.kind === 'job' && event.due.repetition))
+      this.#lastDecidedAt = Math.max(this.#lastDecidedAt, timestamp)
+    if (event.kind === 'next') {
+      if (!slot || !known) return
+      known.nextAt = event.at
+      known.decidedAt = timestamp
+      this.#touch(slot)
       return
     }
-    const index = slot?.versions.findIndex(other => other.version === version) ?? -1
-    if (!slot || index < 0) return
-    if (event.kind === 'next') slot.versions[index]!.nextAt = event.at
-    else slot.versions.splice(index, 1)
-    this.#touch(slot)
+    // As in compaction, a record that was stored twice takes the place of its first copy.
+    if (slot && known) this.#remove(slot, known)
+    if (event.kind === 'removed') return
+    const [due, bytes] = event.kind === 'job' ? [event.due, event.bytes] : [undefined, 0]
+    this.#add(id, { version, offset, bytes, due, nextAt: undefined, decidedAt: timestamp })
   }
 
   /** Forgets the records that were deleted from the start of the partition. Visits all jobs. */
   dropBefore(offset: number): void {
-    for (const slot of this.#slots.values()) {
-      const kept = slot.versions.findIndex(version => version.offset >= offset)
-      if (kept === 0) continue
-      slot.versions.splice(0, kept < 0 ? slot.versions.length : kept)
-      this.#touch(slot)
+    for (const slot of this.#slots.values())
+      for (const version of versionsOf(slot)) if (version.offset < offset) this.#remove(slot, version)
+  }
+
+  /** Makes the misdated jobs ready. Visits all jobs if there may be any. */
+  wakeMisdated(nowMs: number): void {
+    if (this.#lastDecidedAt <= nowMs + CLOCK_SKEW_MS) return
+    this.#lastDecidedAt = nowMs + CLOCK_SKEW_MS
+    for (const { id } of this.list().filter(job => isMisdated(job, nowMs))) {
+      const slot = this.#slots.get(id)!
+      slot.retry ??= { at: nowMs, failures: 0 }
+      this.#changed.add(slot)
     }
   }
 
   find(id: string): WaitingJob | undefined {
-    const versions = this.#slots.get(id)?.versions ?? []
-    const { due, offset = 0, bytes = 0 } = versions.at(-1) ?? {}
-    return due && { id, offset, bytes, at: nextRunOf(versions), repetition: due.repetition }
+    const slot = this.#slots.get(id)
+    if (!slot?.last.due) return undefined
+    const { offset, bytes, due } = slot.last
+    const timed = timedVersionOf(versionsOf(slot))
+    const at = timed.nextAt ?? timed.due!.at
+    return { id, offset, bytes, at, repetition: due.repetition, decidedAt: timed.decidedAt }
   }
 
   /** Returns all jobs, in no particular order. */
@@ -136,7 +165,7 @@ export class ScheduleTable {
    * `nextAt`, they remove that one too.
    */
   marksFor(id: string, nextAt: number | undefined, timestamp: number): OutgoingRecord[] {
-    const { versions } = this.#slots.get(id)!
+    const versions = versionsOf(this.#slots.get(id)!)
     const { version, due } = versions.at(-1)!
     const marks: OutgoingRecord[] = []
     if (nextAt !== undefined && due?.repetition) marks.push(nextRunRecord({ id, version }, nextAt, timestamp))
@@ -148,34 +177,46 @@ export class ScheduleTable {
     return marks
   }
 
-  #add(id: string, version: Version, tidyAt: number): void {
+  #add(id: string, version: Version): void {
+    const tidyAt = version.decidedAt + TIDY_AFTER_MS
     let slot = this.#slots.get(id)
     if (slot) {
       if (isTidy(slot)) slot.tidyAt = tidyAt
-      slot.versions.push(version)
+      slot.older ??= new Map()
+      slot.older.set(slot.last.version, slot.last)
+      slot.last = version
     } else {
-      slot = { id, versions: [version], tidyAt, retry: undefined, alarm: undefined }
+      slot = { id, last: version, older: undefined, tidyAt, retry: undefined, alarm: undefined }
       this.#slots.set(id, slot)
     }
     this.#touch(slot)
   }
 
+  #remove(slot: Slot, version: Version): void {
+    this.#touch(slot)
+    const last = version === slot.last ? versionsOf(slot).at(-2) : slot.last
+    if (!last) {
+      this.#changed.delete(slot)
+      this.#slots.delete(slot.id)
+      return
+    }
+    slot.older!.delete(version.version)
+    slot.older!.delete(last.version)
+    slot.last = last
+    if (slot.older!.size === 0) slot.older = undefined
+  }
+
   #touch(slot: Slot): void {
     slot.alarm = undefined
     slot.retry = undefined
-    if (slot.versions.length > 0) this.#changed.add(slot)
-    else {
-      this.#changed.delete(slot)
-      this.#slots.delete(slot.id)
-    }
+    this.#changed.add(slot)
   }
 
   #firstAlarm(): Alarm | undefined {
     for (const slot of this.#changed) {
-      const { due, offset } = slot.versions.at(-1)!
-      const dueAt = due ? nextRunOf(slot.versions) : Number.POSITIVE_INFINITY
+      const dueAt = this.find(slot.id)?.at ?? Number.POSITIVE_INFINITY
       const at = slot.retry?.at ?? (isTidy(slot) ? dueAt : Math.min(dueAt, slot.tidyAt))
-      slot.alarm = { at, offset, slot }
+      slot.alarm = { at, offset: slot.last.offset, slot }
       this.#alarms.push(slot.alarm)
     }
     this.#changed.clear()
@@ -189,16 +230,20 @@ export class ScheduleTable {
   }
 }
 
-function isTidy({ versions }: Slot): boolean {
-  return versions.length === 1 && versions[0]!.due !== undefined
+function isTidy({ last, older }: Slot): boolean {
+  return !older && last.due !== undefined
 }
 
-/** Returns the time of the last version, which must be a job. */
-function nextRunOf(versions: readonly Version[]): number {
+function versionsOf({ last, older }: Slot): Version[] {
+  return older ? [...older.values(), last] : [last]
+}
+
+/** Returns the version that has the time of the last one, which must be a job. */
+function timedVersionOf(versions: readonly Version[]): Version {
   for (let index = versions.length - 1; ; index--) {
     const { due, nextAt } = versions[index]!
     const [own, earlier] = [due!.repetition, versions[index - 1]?.due?.repetition]
     const continues = own && own.cron === earlier?.cron && own.timeZone === earlier.timeZone
-    if (nextAt !== undefined || !continues) return nextAt ?? due!.at
+    if (nextAt !== undefined || !continues) return versions[index]!
   }
 }

@@ -78,17 +78,21 @@ export async function promoteScheduledJobs(
   for (const partition of partitionsOf(selection)) {
     // The jobs are chosen once. Otherwise a second attempt could promote the next run of a repeating job.
     let jobs: WaitingJob[] | undefined
-    for (const pauses = client.pauses(); ; ) {
+    let pauses = client.pauses()
+    const promoted = (more: number) => {
+      count += more
+      pauses = client.pauses()
+    }
+    for (;;) {
       try {
         const dispatcher = await ScheduleDispatcher.open(client, { queue, partition, report: ignore })
         jobs ??= select(dispatcher.jobs, selection).sort(byTime)
-        await dispatcher.promote(jobs)
+        await dispatcher.promote(jobs, promoted)
         break
       } catch (error) {
         if (!(isFenced(error) || isRetriableShareError(error)) || !(await pauses.next())) throw error
       }
     }
-    count += jobs.length
   }
   return count
 }
