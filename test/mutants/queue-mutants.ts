@@ -1,8 +1,9 @@
-/** Defects in the delivery of records to share groups. */
+/** Defects in the delivery of records to share groups, and of scheduled jobs to their queue. */
 import type { Mutant } from './mutant.ts'
 
 const SHARING = 'src/broker/share-groups'
 const PARTITION = 'src/coordinator/delivery/share-partition.ts'
+const SCHEDULES = 'src/client/queue/schedules'
 const STATES = 'src/coordinator/share-state'
 
 export const queueMutants: readonly Mutant[] = [
@@ -66,5 +67,35 @@ export const queueMutants: readonly Mutant[] = [
     file: `${STATES}/share-state-partition.ts`,
     text: 'stored && stored.snapshotOffset < cut',
     instead: 'false',
+  },
+  {
+    breaks: 'a worker delivers a scheduled job without reading the partition to its end first',
+    file: `${SCHEDULES}/schedule-dispatcher.ts`,
+    text: 'await this.#log.catchUp()\n    const ids',
+    instead: 'const ids',
+  },
+  {
+    breaks: 'a scheduled job is delivered early, when its replaced version is removed',
+    file: `${SCHEDULES}/schedule-dispatcher.ts`,
+    text: 'await this.#settle(ids, nowMs)',
+    instead: 'await this.#settle(ids, Infinity)',
+  },
+  {
+    breaks: 'a repeating job makes up for each run that it has missed',
+    file: `${SCHEDULES}/schedule-dispatcher.ts`,
+    text: 'isDue ? Math.max(at, nowMs) : nowMs',
+    instead: 'isDue ? at : nowMs',
+  },
+  {
+    breaks: 'the marks of an aborted transaction remove their scheduled jobs',
+    file: `${SCHEDULES}/schedule-log.ts`,
+    text: 'abortedTransactions ?? []',
+    instead: '[]',
+  },
+  {
+    breaks: 'the mark of a scheduled job erases a newer one with its id',
+    file: `${SCHEDULES}/schedule-record.ts`,
+    text: "random.bytes(9).toString('base64url')",
+    instead: "'v'",
   },
 ]
