@@ -56,11 +56,18 @@ async function schedule(
   return promises
 }
 
+function isTransactionOpen({ cluster }: ScheduledQueue): boolean {
+  const { log } = cluster.brokers.get(1)!.context.cluster.partitions.require('jobs', 0)
+  return Array.from(log.producers.inTransaction()).length > 0
+}
+
 async function disturb(fixture: ScheduledQueue, random: Random, untilMs: number): Promise<void> {
   const { cluster } = fixture
   const { network } = cluster.simulation
   while (fixture.now < untilMs) {
     await cluster.pause(random.below(4_000))
+    // Transactions are short, so a fault at a random time would rarely meet one.
+    for (let left = 2_000; left > 0 && !isTransactionOpen(fixture); left--) await cluster.pause(0.5)
     const [worker, nodeId] = [WORKERS[random.below(WORKERS.length)]!, 1 + random.below(3)]
     const [fault, end] = [random.below(4), random.below(2) === 0 ? 'kill' : 'cutPower'] as const
     if (fault === 0) cluster.hosts.get(nodeId)![end]()
