@@ -10,7 +10,7 @@ import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
 import type { Decompressor } from '../protocol/decompressor.ts'
-import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { ErrorCode, type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
@@ -56,6 +56,11 @@ type BrokerAddress = Address & { readonly nodeId?: number }
 type Coordinated = string | { readonly transactionalId: string }
 
 const TIMEOUT_MS = 10_000
+const CUT_OFF_ERRORS: ReadonlySet<string> = new Set<ErrorName>([
+  'NOT_CONTROLLER',
+  'COORDINATOR_NOT_AVAILABLE',
+])
+const DOUBTS_MAX = 2
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
 /** Problems that another attempt does not solve. */
@@ -82,6 +87,9 @@ export class KafkaClient {
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
   readonly #opening = new Set<BrokerConnection>()
   readonly #coordinators = new Map<string, BrokerAddress>()
+  /** The connection for `toAny`, once another one has given reason for doubt. */
+  #preferred: BrokerConnection | undefined
+  #doubts = 0
   /** That of the options, until a broker asks for another mechanism. */
   #login: ClientLogin | undefined
   #hasConnected = false
@@ -109,6 +117,7 @@ export class KafkaClient {
 
   /** Returns a connection to any broker. */
   async toAny(): Promise<BrokerConnection> {
+    if (this.#preferred?.isOpen) return this.#preferred
     for (const connecting of this.#connections.values()) {
       const connection = await connecting.catch(() => undefined)
       if (connection?.isOpen) return connection
@@ -231,7 +240,9 @@ export class KafkaClient {
   }
 
   retry<T>(attempt: () => Promise<T>): Promise<T> {
-    return retrying(this.clock, this.timeoutMs, attempt)
+    return retrying(this.clock, this.timeoutMs, attempt, error => {
+      if (error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)) this.#doubt()
+    })
   }
 
   /**
@@ -256,7 +267,10 @@ export class KafkaClient {
       includeServiceLogs: topics === null,
     })
     requireSuccess(answer.errorCode)
-    return this.view.update(answer)
+    const known = this.view.update(answer)
+    const isLeaderless = known.some(({ partitions }) => partitions.some(({ leader }) => leader < 0))
+    if (isLeaderless || answer.controllerId < 0) this.#doubt()
+    return known
   }
 
   /**
@@ -333,6 +347,19 @@ export class KafkaClient {
         : waitsForStart && error.code === 'ECONNREFUSED'
       throw new ConnectionError(address, reason, { ...code, isTemporary })
     }
+  }
+
+  /**
+   * A broker that is cut off from the others still answers, but knows no leaders. So every few such answers,
+   * the client turns to the next broker. It connects in the background, because that one may be dead.
+   */
+  #doubt(): void {
+    if (++this.#doubts % DOUBTS_MAX > 0 || this.#options.route) return
+    const addresses = [...this.view.brokers.values(), ...this.#options.bootstrap]
+    this.#connect(addresses[(this.#doubts / DOUBTS_MAX) % addresses.length]!).then(
+      connection => (this.#preferred = connection),
+      () => {},
+    )
   }
 
   async #toCoordinator(subject: Coordinated): Promise<BrokerConnection> {

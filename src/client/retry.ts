@@ -19,14 +19,20 @@ export function isTemporary(error: unknown): boolean {
 
 /**
  * Calls `attempt` until it succeeds. After a temporary error, `attempt` is called again, unless `timeoutMs`
- * has passed. Any other error is thrown immediately.
+ * has passed. Any other error is thrown immediately. `failed` sees each error.
  */
-export async function retrying<T>(clock: Clock, timeoutMs: number, attempt: () => Promise<T>): Promise<T> {
+export async function retrying<T>(
+  clock: Clock,
+  timeoutMs: number,
+  attempt: () => Promise<T>,
+  failed?: (error: unknown) => void,
+): Promise<T> {
   const pauses = new Backoff(clock, timeoutMs)
   for (;;) {
     try {
       return await attempt()
     } catch (error) {
+      failed?.(error)
       if (!isTemporary(error) || !(await pauses.next())) throw error
     }
   }
