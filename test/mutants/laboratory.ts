@@ -210,6 +210,7 @@ const testsByFolder = {
   'src/coordinator/share-state/': ['src/coordinator/share-coordinator.test.ts', ...QUEUES],
   'src/broker/fetching/slice-batches.ts': QUEUES,
   'src/broker/share-groups/': QUEUES,
+  'src/client/queue/schedules/': ['src/client/queue/schedules'],
   'src/services/registry/': REGISTRY,
   'src/state-machines/partition-shared-log.ts': REGISTRY,
   'src/services/console/': CONSOLE,

@@ -77,14 +77,13 @@ export const queueMutants: readonly Mutant[] = [
   {
     breaks: 'a scheduled job is delivered early, when its replaced version is removed',
     file: `${SCHEDULES}/schedule-dispatcher.ts`,
-    text: 'await this.#settle(ids, nowMs)',
-    instead: 'await this.#settle(ids, Infinity)',
+    text: 'job.at <= nowMs && ',
   },
   {
     breaks: 'a repeating job makes up for each run that it has missed',
     file: `${SCHEDULES}/schedule-dispatcher.ts`,
-    text: 'isDue ? Math.max(at, nowMs) : nowMs',
-    instead: 'isDue ? at : nowMs',
+    text: 'Math.max(at, nowMs)',
+    instead: 'at',
   },
   {
     breaks: 'the marks of an aborted transaction remove their scheduled jobs',

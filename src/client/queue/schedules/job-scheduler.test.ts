@@ -11,6 +11,7 @@ import { describeGroup } from '../../groups.ts'
 import { growTopics } from '../../topics.ts'
 
 const { play } = ScheduledQueue
+const SLOW = { bytesPerSecond: 100_000, delayMs: 1 }
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => index)
 const latenessOf = ({ runs }: ScheduledQueue) => runs.map(({ wallMs, schedule }) => wallMs - schedule!.at)
 
@@ -233,23 +234,63 @@ test('a worker is neither slowed down nor alarmed by frequent promotions', () =>
 test('a slow link delays a backlog, but lets no transaction expire', () =>
   play(async (fixture, queue) => {
     await Promise.all(numbers(600).map(() => queue.add({ value: 'x'.repeat(10_000), delayMs: 0 })))
-    const slow = new Bottleneck({ bytesPerSecond: 100_000, delayMs: 1 }, () => fixture.now)
+    const slow = new Bottleneck(SLOW, () => fixture.now)
     fixture.cluster.simulation.network.throttle('worker', 'broker-1', slow)
     await using _worker = await fixture.work()
     await fixture.ran(600, 120_000)
     expect(await readAll(fixture.cluster.client, 'jobs', 1, 'read-uncommitted')).toHaveLength(600)
   }))
 
-test('a repeating job goes on when a clock that was ahead is corrected', () =>
+test('a clock that goes back repeats no run', () =>
   play(async (fixture, queue) => {
-    await queue.add({ id: 'report', cron: '* * * * *' })
+    const { at } = await queue.add({ id: 'report', cron: '* * * * *' })
     await using _worker = await fixture.work()
-    fixture.host('worker').setClockError(50 * 60_000)
-    await fixture.ran(1)
-    fixture.host('worker').setClockError(0)
-    await fixture.ran(3, 130_000)
-    for (const ms of latenessOf(fixture).slice(1)) expect(ms).toSatisfy(ms => ms >= 0 && ms < 200)
+    await fixture.ran(2, 130_000)
+    fixture.host('worker').setClockError(-5 * 60_000)
+    await fixture.ran(3, 7 * 60_000)
+    expect(fixture.runs.map(({ schedule }) => (schedule!.at - at) / 60_000)).toEqual([0, 1, 2])
   }))
+
+test('a worker gets through a partition that takes longer to read than its connections last', () =>
+  play(async (fixture, queue) => {
+    const { simulation } = fixture.cluster
+    await Promise.all(numbers(800).map(() => queue.add({ value: 'x'.repeat(10_000), delayMs: 1e9 })))
+    await Promise.all(numbers(20).map(() => queue.add({ delayMs: 0 })))
+    simulation.network.throttle('broker-1', 'worker', new Bottleneck(SLOW, () => fixture.now))
+    await using _worker = await fixture.work()
+    for (let left = 10; left > 0 && fixture.runs.length < 20; left--) {
+      await fixture.cluster.pause(30_000)
+      simulation.network.kill('worker')
+    }
+    expect(fixture.runs.length).toBeGreaterThanOrEqual(20)
+  }))
+
+test('the versions of a debounced job are removed in small transactions', () =>
+  play(async (fixture, queue) => {
+    await Promise.all(numbers(10_000).map(value => queue.add({ id: 'a', value, delayMs: 0 })))
+    const slow = new Bottleneck({ ...SLOW, bytesPerSecond: 10_000 }, () => fixture.now)
+    fixture.cluster.simulation.network.throttle('worker', 'broker-1', slow)
+    await using _worker = await fixture.work()
+    await fixture.ran(1, 120_000)
+    expect([fixture.values, fixture.errors]).toEqual([['9999'], []])
+  }))
+
+test.each([1, 2, 3])('workers and queues leave broker %i when it is cut off from the others', lost =>
+  play(
+    async (fixture, queue) => {
+      const { cluster } = fixture
+      await using _worker = await fixture.work()
+      await Promise.all(numbers(20).map(value => queue.add({ value, delayMs: 5_000 })))
+      await cluster.pause(3_000)
+      for (const other of cluster.nodes)
+        if (other !== lost) cluster.simulation.network.cut(`broker-${lost}`, `broker-${other}`)
+      await cluster.pause(3_000)
+      await Promise.all([queue.add({ value: 'plain' }), queue.add({ value: 'delayed', delayMs: 0 })])
+      await cluster.until(() => new Set(fixture.values).size === 22, 40_000)
+    },
+    { brokers: 3 },
+  ),
+)
 
 test('concurrent promotions succeed, and each job counts for one of them', () =>
   play(async (fixture, queue) => {

@@ -15,7 +15,8 @@ import { GroupMembership, SHORT_SESSION } from '../../group-membership.ts'
 import { findGroup } from '../../groups.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
 import { isRetriableShareError, RetryBackoff } from '../../share/retry-backoff.ts'
-import { type DispatcherOptions, isFenced, ScheduleDispatcher } from './schedule-dispatcher.ts'
+import { isFenced, ScheduleDispatcher } from './schedule-dispatcher.ts'
+import { ScheduleLog } from './schedule-log.ts'
 import { SCHEDULE_PARTITIONS, scheduleTopicOf } from './schedule-topic.ts'
 
 export interface JobSchedulerOptions {
@@ -209,8 +210,9 @@ class SchedulerMember {
         await owner.close()
         this.#owners.delete(partition)
       } else {
-        const options = { queue: this.#queue, partition, report: this.#report }
-        this.#owners.set(partition, new PartitionOwner(this.#shared.clone(), options, () => !this.#mustJoin))
+        const client = this.#shared.clone()
+        const log = new ScheduleLog(client, this.#queue, partition, this.#report)
+        this.#owners.set(partition, new PartitionOwner(client, log, this.#report, () => !this.#mustJoin))
       }
     }
   }
@@ -223,7 +225,12 @@ class PartitionOwner {
   #dispatcher: ScheduleDispatcher | undefined
 
   /** While `isAssigned` returns false, another member may own the partition, and is not fenced again. */
-  constructor(client: KafkaClient, options: DispatcherOptions, isAssigned: () => boolean) {
+  constructor(
+    client: KafkaClient,
+    log: ScheduleLog,
+    report: (error: Error) => void,
+    isAssigned: () => boolean,
+  ) {
     this.#client = client
     this.#loop = new Loop(client)
     let isFirst = true
@@ -231,10 +238,10 @@ class PartitionOwner {
       if (!isFirst && !isAssigned()) return this.#loop.pause(LOOK.minMs)
       isFirst = false
       this.#dispatcher = undefined
-      this.#dispatcher = await ScheduleDispatcher.open(client, options)
-      while (!this.#loop.isStopped) await this.#dispatcher.step().then(succeeded)
+      this.#dispatcher = await ScheduleDispatcher.open(client, log)
+      while (!this.#loop.isStopped) await this.#dispatcher.step(report).then(succeeded)
     }
-    void this.#loop.run(dispatch, options.report)
+    void this.#loop.run(dispatch, report)
   }
 
   async close(): Promise<void> {

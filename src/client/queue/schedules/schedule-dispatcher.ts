@@ -10,7 +10,7 @@
  *   or an `add` that was acknowledged before a job's time takes effect.
  * - A job that the queue's topic refuses stays scheduled, and holds up no other job.
  *
- * After a method has rejected, the caller must open a new dispatcher.
+ * After a method has rejected, the caller must open a new dispatcher, which can have the same log.
  */
 import { errorMessageOf } from '../../../base/built-ins.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -20,22 +20,16 @@ import { isRecordError, type OutgoingRecord, sizeOfAll } from '../../producer.ts
 import { TransactionalProducer } from '../../records/transactional-producer.ts'
 import { requireNamedTopic } from '../../share/share-start.ts'
 import { BATCH_BYTES, METADATA_AGE_MS, SCHEDULE_HEADER } from '../job.ts'
-import { ScheduleLog, TRANSACTION_TIMEOUT_MS } from './schedule-log.ts'
+import { type ScheduleLog, TRANSACTION_TIMEOUT_MS } from './schedule-log.ts'
 import { contentOf } from './schedule-record.ts'
-import { isMisdated, type WaitingJob } from './schedule-table.ts'
-import { findScheduleTopic, scheduleTopicOf } from './schedule-topic.ts'
+import type { WaitingJob } from './schedule-table.ts'
+import { findScheduleTopic } from './schedule-topic.ts'
 import { findNextRun } from './timing.ts'
 
-export interface DispatcherOptions {
-  /** The topic of the queue. */
-  readonly queue: string
-  readonly partition: number
-  /** Called for a record that cannot be read, and for a job that cannot be delivered. */
-  report(error: Error): void
-}
-
-/** The limits of one transaction. Its jobs are in memory. */
-export const ROUND = { jobs: 500, bytes: 1 << 20 }
+/** The limits of one transaction. An id with more `versions` is tidied in several, before its job is due. */
+export const ROUND = { jobs: 500, bytes: 1 << 20, versions: 500 }
+/** The approximate size of a mark, without its id. */
+const MARK_BYTES = 40
 /** A quota or a slow link must not let transactions expire. So they grow only while they are quick. */
 const FIRST_ROUND_BYTES = 32 << 10
 const QUICK_MS = TRANSACTION_TIMEOUT_MS / 30
@@ -54,7 +48,6 @@ export function isFenced(error: unknown): boolean {
 
 export class ScheduleDispatcher {
   readonly #client: KafkaClient
-  readonly #options: DispatcherOptions
   readonly #log: ScheduleLog
   readonly #producer: TransactionalProducer
   /** Halved after a refusal, until the refused job is alone. */
@@ -63,37 +56,23 @@ export class ScheduleDispatcher {
   #refreshesMs = 0
   #transaction: Promise<unknown> = Promise.resolve()
 
-  /** Takes the partition over, and reads it. */
-  static async open(client: KafkaClient, options: DispatcherOptions): Promise<ScheduleDispatcher> {
-    const { queue, partition, report } = options
-    const name = scheduleTopicOf(queue)
-    const topic = await findScheduleTopic(client, queue)
-    if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  /** Takes the partition over, and reads it. The log must have the same client. */
+  static async open(client: KafkaClient, log: ScheduleLog): Promise<ScheduleDispatcher> {
+    if (!(await findScheduleTopic(client, log.queue)))
+      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${log.topic}`)
     const producer = await TransactionalProducer.open(client, {
-      transactionalId: `${name}-${partition}`,
+      transactionalId: `${log.topic}-${log.partition}`,
       timeoutMs: TRANSACTION_TIMEOUT_MS,
       batchBytes: BATCH_BYTES,
     })
-    const log = new ScheduleLog(client, topic, partition, report)
     await log.catchUp()
-    return new ScheduleDispatcher(client, options, log, producer)
+    return new ScheduleDispatcher(client, log, producer)
   }
 
-  private constructor(
-    client: KafkaClient,
-    options: DispatcherOptions,
-    log: ScheduleLog,
-    producer: TransactionalProducer,
-  ) {
+  private constructor(client: KafkaClient, log: ScheduleLog, producer: TransactionalProducer) {
     this.#client = client
-    this.#options = options
     this.#log = log
     this.#producer = producer
-  }
-
-  /** The jobs as of the last read. */
-  get jobs(): Pick<ScheduleLog['table'], 'find' | 'list'> {
-    return this.#log.table
   }
 
   /** Resolves when the transaction that is under way has ended, in whatever way. */
@@ -101,11 +80,13 @@ export class ScheduleDispatcher {
     await this.#transaction.catch(() => {})
   }
 
-  /** Delivers some jobs that are due. If there are none, waits for the next one or for new records. */
-  async step(): Promise<void> {
+  /**
+   * Delivers some jobs that are due. If there are none, waits for the next one or for new records. Calls
+   * `report` for a job that cannot be delivered.
+   */
+  async step(report: (error: Error) => void): Promise<void> {
     const { table } = this.#log
     const nowMs = this.#client.clock.wall()
-    table.wakeMisdated(nowMs)
     if (table.readyAt > nowMs) {
       await this.#log.poll(Math.min(Math.ceil(table.readyAt - nowMs), WAIT_MS_MAX))
       return
@@ -114,16 +95,15 @@ export class ScheduleDispatcher {
     const ids = this.#fillRound(() => table.takeReady(nowMs))
     if (ids.length === 0) return
     try {
-      await this.#settle(ids, nowMs)
+      await this.#settle(ids, job => job.at <= nowMs && table.countVersions(job.id) <= ROUND.versions)
       this.#jobsMax = Math.min(2 * this.#jobsMax, ROUND.jobs)
     } catch (error) {
+      for (const id of ids) table.putBack(id)
       if (!(error instanceof RefusedJob)) throw error
       this.#jobsMax = Math.ceil(ids.length / 2)
-      if (ids.length > 1) for (const id of ids) table.putBack(id)
-      else {
-        const pauseMs = table.postpone(ids[0]!, this.#client.clock.wall())
-        this.#options.report(this.#refusal(ids[0]!, error, `the next attempt is in ${pauseMs / 1_000} s`))
-      }
+      if (ids.length > 1) return
+      const pauseMs = table.postpone(ids[0]!, this.#client.clock.wall())
+      report(this.#refusal(ids[0]!, error, `the next attempt is in ${pauseMs / 1_000} s`))
     }
   }
 
@@ -139,7 +119,7 @@ export class ScheduleDispatcher {
     const left = jobs.values().filter(isWaiting)
     const next = () => this.#fillRound(() => left.next().value?.id)
     for (let ids = next(); ids.length > 0; ids = next()) {
-      await this.#settle(ids, Number.POSITIVE_INFINITY).catch(error => {
+      await this.#settle(ids, () => true).catch(error => {
         const name = ids.length === 1 ? ids[0]! : `${ids[0]} or one of ${ids.length - 1} others`
         throw error instanceof RefusedJob ? this.#refusal(name, error, 'it stays scheduled') : error
       })
@@ -153,26 +133,28 @@ export class ScheduleDispatcher {
       const id = take()
       if (id === undefined) break
       ids.push(id)
-      bytes += this.#log.table.find(id)?.bytes ?? 0
+      const { table } = this.#log
+      bytes += (table.find(id)?.bytes ?? 0) + table.countVersions(id) * (id.length + MARK_BYTES)
     }
     return ids
   }
 
-  /** Delivers the jobs of these ids that are due by `dueByMs`, and removes the versions that are done. */
-  async #settle(ids: readonly string[], dueByMs: number): Promise<void> {
+  /** Delivers the due jobs of these ids, and removes the versions that are done. */
+  async #settle(ids: readonly string[], isDue: (job: WaitingJob) => boolean): Promise<void> {
     const { table } = this.#log
-    const due = ids.flatMap(id => table.find(id) ?? []).filter(({ at }) => at <= dueByMs)
+    const due = ids.flatMap(id => table.find(id) ?? []).filter(isDue)
     const [records] = await Promise.all([this.#log.read(due), this.#refreshQueue()])
     const nowMs = this.#client.clock.wall()
     const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
     const marks = ids.flatMap(id => {
       const job = table.find(id)
-      return table.marksFor(id, job && nextRunOf(job, dueByMs, nowMs), nowMs)
+      if (job && isDue(job)) return table.marksFor(id, nextRunAfter(job, nowMs), nowMs)
+      return table.marksFor(id, job?.at, nowMs, ROUND.versions)
     })
     const beganMs = this.#client.clock.mono()
     this.#transaction = this.#transact(deliveries, marks)
     await this.#transaction
-    const bytes = sizeOfAll(deliveries)
+    const bytes = sizeOfAll(deliveries) + sizeOfAll(marks)
     const isQuick = this.#client.clock.mono() - beganMs < QUICK_MS
     const wanted = isQuick ? Math.max(this.#bytesMax, 2 * bytes) : Math.max(bytes / 2, FIRST_ROUND_BYTES)
     this.#bytesMax = Math.min(wanted, ROUND.bytes)
@@ -180,19 +162,19 @@ export class ScheduleDispatcher {
 
   async #refreshQueue(): Promise<void> {
     if (this.#client.clock.mono() < this.#refreshesMs) return
-    await requireNamedTopic(this.#client, this.#options.queue, false)
+    await requireNamedTopic(this.#client, this.#log.queue, false)
     this.#refreshesMs = this.#client.clock.mono() + METADATA_AGE_MS
   }
 
   #deliveryOf({ id, at }: WaitingJob, record: BatchRecord | undefined, timestamp: number): OutgoingRecord {
-    if (!record) throw new KafkaError('OFFSET_NOT_AVAILABLE', `the job ${id} has left ${this.#log.topic}`)
+    if (!record) throw this.#log.startOver(`the job ${id} is gone`)
     const { key, value, headers, partition = -1 } = contentOf(record)
     return {
       key,
       value,
       headers: [...headers, { key: SCHEDULE_HEADER, value: JSON.stringify({ id, at }) }],
       timestamp,
-      partition: this.#client.view.findPartition(this.#options.queue, partition)?.partition,
+      partition: this.#client.view.findPartition(this.#log.queue, partition)?.partition,
     }
   }
 
@@ -200,7 +182,7 @@ export class ScheduleDispatcher {
     const { topic, partition } = this.#log
     const producer = this.#producer
     try {
-      for (const record of deliveries) await producer.send(this.#options.queue, record)
+      for (const record of deliveries) await producer.send(this.#log.queue, record)
       for (const record of marks) await producer.send(topic, { ...record, partition })
       await producer.flush()
     } catch (error) {
@@ -213,21 +195,15 @@ export class ScheduleDispatcher {
   }
 
   #refusal(name: string, { message, cause }: RefusedJob, outcome: string): Error {
-    const text = `cannot deliver the scheduled job ${name} to ${this.#options.queue}: ${message}; ${outcome}`
+    const text = `cannot deliver the scheduled job ${name} to ${this.#log.queue}: ${message}; ${outcome}`
     return new Error(text, { cause })
   }
 }
 
-/**
- * Returns the time of a job's next run after this round, if any. Missed runs are not made up for, and a
- * promoted run takes the place of the one that was next.
- */
-function nextRunOf(job: WaitingJob, dueByMs: number, nowMs: number): number | undefined {
-  const { at, repetition } = job
-  const isDue = at <= dueByMs
-  if (!isDue && !isMisdated(job, nowMs)) return at
+/** Missed runs are not made up for, and a promoted run takes the place of the one that was next. */
+function nextRunAfter({ at, repetition }: WaitingJob, nowMs: number): number | undefined {
   try {
-    return repetition && findNextRun(repetition, isDue ? Math.max(at, nowMs) : nowMs)
+    return repetition && findNextRun(repetition, Math.max(at, nowMs))
   } catch (error) {
     // The process that added the job may know a time zone that this one lacks.
     throw new RefusedJob(errorMessageOf(error), { cause: error })

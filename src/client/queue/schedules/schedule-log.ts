@@ -2,16 +2,17 @@
  * Reads one partition of a schedule topic: its committed records into a table, and the content of single
  * jobs. It fetches only when it is asked to, so the table never changes while the caller works with it.
  *
- * A log is read over one connection. Behind another one, the partition may have lost records that the table
- * has, through a restore or an unclean election. The caller then gets a retriable error, and begins again.
+ * Behind a new connection, the partition may have lost records that the table has, through a restore or an
+ * unclean election. So the log then checks that its last batch is still there. If not, it empties the table,
+ * and throws a retriable error. After any error, the caller can go on with the same log.
  */
 import { errorMessageOf } from '../../../base/built-ins.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
+import { baseOffsetOf, batchPositions, crcOf } from '../../../protocol/record-batch.ts'
 import type { DecodedResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerConnection } from '../../broker-connection.ts'
-import type { KnownTopic } from '../../cluster-view.ts'
 import { topicErrorOf } from '../../error-response.ts'
 import { readFetched } from '../../fetched-records.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
@@ -20,11 +21,23 @@ import { isolationLevel, type OffsetBounds, readBounds } from '../../offsets.ts'
 import { topicPartitionKey } from '../../topic-partition.ts'
 import { parseScheduleEvent } from './schedule-record.ts'
 import { ScheduleTable, type WaitingJob } from './schedule-table.ts'
+import { scheduleTopicOf } from './schedule-topic.ts'
 
 type Fetched = Pick<
   DecodedResponseOf<typeof Fetch>['responses'][number]['partitions'][number],
   'records' | 'abortedTransactions' | 'logStartOffset' | 'highWatermark'
 >
+
+/** Where a response has come from. */
+interface Source {
+  readonly connection: BrokerConnection
+  readonly topicId: string
+}
+
+interface BatchIdentity {
+  readonly offset: number
+  readonly crc: number
+}
 
 /** The time after which the coordinator aborts the transaction of a worker that has died. */
 export const TRANSACTION_TIMEOUT_MS = 15_000
@@ -37,24 +50,37 @@ const CATCH_UP_WAIT_MS = 500
 const NEIGHBOUR_OFFSETS = 32
 
 export class ScheduleLog {
-  readonly table = new ScheduleTable()
+  /** The topic of the queue. */
+  readonly queue: string
   readonly topic: string
   readonly partition: number
+  table = new ScheduleTable()
   readonly #client: KafkaClient
-  readonly #topicId: string
   readonly #unreadable: (error: Error) => void
-  #connection: BrokerConnection | undefined
+  #source: Source | undefined
+  #lastBatch: BatchIdentity | undefined
   #hasReported = false
   #position = 0
   #startOffset = 0
 
-  /** `unreadable` is called for the first record that has another format. Such records stay in the topic. */
-  constructor(client: KafkaClient, topic: KnownTopic, partition: number, unreadable: (error: Error) => void) {
+  /**
+   * The client must know the schedule topic before the first read. `unreadable` is called for the first
+   * record that has another format. Such records stay in the topic.
+   */
+  constructor(client: KafkaClient, queue: string, partition: number, unreadable: (error: Error) => void) {
     this.#client = client
-    this.topic = topic.name
-    this.#topicId = topic.topicId
+    this.queue = queue
+    this.topic = scheduleTopicOf(queue)
     this.partition = partition
     this.#unreadable = unreadable
+  }
+
+  /** Forgets all that was read, and returns the error to throw. */
+  startOver(reason: string): KafkaError {
+    this.table = new ScheduleTable()
+    this.#lastBatch = undefined
+    this.#position = this.#startOffset = 0
+    return new KafkaError('OFFSET_NOT_AVAILABLE', `${this.topic}-${this.partition} is read again: ${reason}`)
   }
 
   /** Replays every record that was acknowledged before the call. Waits for open transactions to end. */
@@ -87,6 +113,7 @@ export class ScheduleLog {
       )) {
         for (const record of records) this.#replay(record)
         this.#position = nextOffset
+        this.#lastBatch = batchesIn(bytes).findLast(({ offset }) => offset < nextOffset) ?? this.#lastBatch
       }
     return fetched.highWatermark
   }
@@ -135,37 +162,54 @@ export class ScheduleLog {
     return `${this.topic}-${this.partition}@${offset}`
   }
 
-  /** Follows the leader. An offset before the start of the partition gets a response without records. */
+  /** An offset before the start of the partition gets a response without records. */
   async #fetch(offset: number, maxBytes: number, waitMs: number): Promise<Fetched> {
-    let used: BrokerConnection | undefined
+    const { source, fetched } = await this.#fetchFromLeader(offset, maxBytes, waitMs)
+    const known = this.#source
+    if (source.connection === known?.connection && source.topicId === known.topicId) return fetched
+    const last = this.#lastBatch
+    if (last) {
+      const again = await this.#fetchFromLeader(last.offset, 1, 0)
+      if (again.source.connection !== source.connection)
+        throw new KafkaError('NETWORK_EXCEPTION', `the connection to the leader of ${this.topic} was lost`)
+      const [found] = batchesIn(again.fetched.records)
+      if (source.topicId !== known?.topicId || found?.offset !== last.offset || found.crc !== last.crc)
+        throw this.startOver(`offset ${last.offset} has changed`)
+    }
+    this.#source = source
+    return fetched
+  }
+
+  async #fetchFromLeader(offset: number, maxBytes: number, waitMs: number) {
+    let source!: Source
     const ask = async (connection: BrokerConnection) => {
-      used = connection
-      const waitsMs = connection === this.#connection ? waitMs : 0
-      return new Map([
-        [topicPartitionKey(this), await this.#fetchOnce(connection, offset, maxBytes, waitsMs)],
-      ])
+      source = { connection, topicId: this.#client.view.topicIdOf(this.topic) }
+      // A new source must be checked at once.
+      const maxWaitMs = connection === this.#source?.connection ? waitMs : 0
+      return new Map([[topicPartitionKey(this), await this.#fetchOnce(source, offset, maxBytes, maxWaitMs)]])
     }
     const [outcome] = await sendToLeaders(this.#client, [this], ask, { trustsView: true })
-    this.#connection ??= used
-    if (used && used !== this.#connection)
-      throw new KafkaError('NETWORK_EXCEPTION', `the connection to the leader of ${this.topic} was lost`)
-    if (!(outcome instanceof KafkaError)) return outcome!
+    if (!(outcome instanceof KafkaError)) return { source, fetched: outcome! }
     if (outcome.error !== 'OFFSET_OUT_OF_RANGE') throw outcome
     const [{ start, end }] = (await readBounds(this.#client, [this])) as [OffsetBounds]
-    if (offset >= start) throw new KafkaError(outcome.error, `${this.#place(offset)} is beyond the end`)
-    return { logStartOffset: start, highWatermark: end, records: null, abortedTransactions: null }
+    if (offset >= start) throw this.startOver(`offset ${offset} is beyond its end`)
+    const fetched: Fetched = {
+      logStartOffset: start,
+      highWatermark: end,
+      records: null,
+      abortedTransactions: null,
+    }
+    return { source, fetched }
   }
 
   async #fetchOnce(
-    connection: BrokerConnection,
+    { connection, topicId }: Source,
     fetchOffset: number,
     maxBytes: number,
     maxWaitMs: number,
   ): Promise<LeaderOutcome<Fetched>> {
     const { topic, partition } = this
     const { view, timeoutMs } = this.#client
-    if (view.topicIdOf(topic) !== this.#topicId)
-      return new KafkaError('UNKNOWN_TOPIC_ID', `${topic} was deleted, and created again`)
     const currentLeaderEpoch = view.findPartition(topic, partition)?.leaderEpoch ?? -1
     const partitions = [{ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes: maxBytes }]
     const request = {
@@ -173,7 +217,7 @@ export class ScheduleLog {
       minBytes: 1,
       maxBytes,
       isolationLevel: isolationLevel('read-committed'),
-      topics: [{ topic, topicId: this.#topicId, partitions }],
+      topics: [{ topic, topicId, partitions }],
     }
     const response = await connection.request(Fetch, request, { timeoutMs: maxWaitMs + timeoutMs })
     const fetched = response.responses[0]?.partitions[0]
@@ -182,4 +226,9 @@ export class ScheduleLog {
     if (error?.error === 'UNKNOWN_TOPIC_ID') return new KafkaError('NOT_LEADER_OR_FOLLOWER', error.message)
     return error ?? fetched ?? new KafkaError('THROTTLING_QUOTA_EXCEEDED', `a quota delays ${topic}`)
   }
+}
+
+function batchesIn(bytes: Buffer | null): BatchIdentity[] {
+  if (!bytes) return []
+  return Array.from(batchPositions(bytes), at => ({ offset: baseOffsetOf(bytes, at), crc: crcOf(bytes, at) }))
 }

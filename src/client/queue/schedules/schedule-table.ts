@@ -21,8 +21,6 @@ export interface WaitingJob extends DueTime {
   readonly id: string
   readonly offset: number
   readonly bytes: number
-  /** The time by the clock that has computed `at`. */
-  readonly decidedAt: number
 }
 
 /** A record of `add` or, without `due`, of `cancel`. */
@@ -33,8 +31,6 @@ interface Version {
   readonly due: DueTime | undefined
   /** The time of the next run, if a worker has stored one. */
   nextAt: number | undefined
-  /** The timestamp of the record with `nextAt`, or else of the version's own. */
-  decidedAt: number
 }
 
 interface Slot {
@@ -44,7 +40,7 @@ interface Slot {
   older: Map<string, Version> | undefined
   /** The time from which replaced and cancelled versions should be removed. */
   tidyAt: number
-  /** Overrides the time at which the slot is ready, as while the topic refuses the job. */
+  /** Set while the topic refuses the job. */
   retry: { readonly at: number; readonly failures: number } | undefined
   /** The slot's entry in the heap. Its other entries are outdated. */
   alarm: Alarm | undefined
@@ -59,36 +55,24 @@ interface Alarm {
 /** Replaced versions wait this long, so that many share a transaction. */
 const TIDY_AFTER_MS = 1_000
 const RETRY = { minMs: 1_000, maxMs: 300_000, factor: 4 }
-/** Clocks may differ by this much without being wrong. */
-const CLOCK_SKEW_MS = 60_000
 
 export const byTime = (a: Pick<Alarm, 'at' | 'offset'>, b: Pick<Alarm, 'at' | 'offset'>) =>
   a.at - b.at || a.offset - b.offset
-
-/** Returns whether a clock that was ahead has chosen the next run of a job, which may so skip many. */
-export function isMisdated({ repetition, decidedAt }: WaitingJob, nowMs: number): boolean {
-  return repetition !== undefined && decidedAt > nowMs + CLOCK_SKEW_MS
-}
 
 export class ScheduleTable {
   readonly #slots = new Map<string, Slot>()
   /** The slots that need a new alarm. They get it late, because a replay removes most of them first. */
   readonly #changed = new Set<Slot>()
   #alarms = new Heap<Alarm>(byTime)
-  /** No repeating job has a later `decidedAt`. */
-  #lastDecidedAt = 0
 
   /** Replays a record. `timestamp` is the record's. */
   apply(event: ScheduleEvent, offset: number, timestamp: number): void {
     const { id, version } = event
     const slot = this.#slots.get(id)
     const known = slot?.last.version === version ? slot.last : slot?.older?.get(version)
-    if (event.kind === 'next' || (event.kind === 'job' && event.due.repetition))
-      this.#lastDecidedAt = Math.max(this.#lastDecidedAt, timestamp)
     if (event.kind === 'next') {
       if (!slot || !known) return
       known.nextAt = event.at
-      known.decidedAt = timestamp
       this.#touch(slot)
       return
     }
@@ -96,7 +80,7 @@ export class ScheduleTable {
     if (slot && known) this.#remove(slot, known)
     if (event.kind === 'removed') return
     const [due, bytes] = event.kind === 'job' ? [event.due, event.bytes] : [undefined, 0]
-    this.#add(id, { version, offset, bytes, due, nextAt: undefined, decidedAt: timestamp })
+    this.#add(id, { version, offset, bytes, due, nextAt: undefined }, timestamp + TIDY_AFTER_MS)
   }
 
   /** Forgets the records that were deleted from the start of the partition. Visits all jobs. */
@@ -105,24 +89,16 @@ export class ScheduleTable {
       for (const version of versionsOf(slot)) if (version.offset < offset) this.#remove(slot, version)
   }
 
-  /** Makes the misdated jobs ready. Visits all jobs if there may be any. */
-  wakeMisdated(nowMs: number): void {
-    if (this.#lastDecidedAt <= nowMs + CLOCK_SKEW_MS) return
-    this.#lastDecidedAt = nowMs + CLOCK_SKEW_MS
-    for (const { id } of this.list().filter(job => isMisdated(job, nowMs))) {
-      const slot = this.#slots.get(id)!
-      slot.retry ??= { at: nowMs, failures: 0 }
-      this.#changed.add(slot)
-    }
-  }
-
   find(id: string): WaitingJob | undefined {
     const slot = this.#slots.get(id)
     if (!slot?.last.due) return undefined
     const { offset, bytes, due } = slot.last
-    const timed = timedVersionOf(versionsOf(slot))
-    const at = timed.nextAt ?? timed.due!.at
-    return { id, offset, bytes, at, repetition: due.repetition, decidedAt: timed.decidedAt }
+    return { id, offset, bytes, at: nextRunOf(versionsOf(slot)), repetition: due.repetition }
+  }
+
+  /** Returns the number of records of `add` and `cancel` that an id has. */
+  countVersions(id: string): number {
+    return 1 + (this.#slots.get(id)!.older?.size ?? 0)
   }
 
   /** Returns all jobs, in no particular order. */
@@ -162,14 +138,19 @@ export class ScheduleTable {
 
   /**
    * Returns the records that leave an id with only its last version, which is next due at `nextAt`. Without
-   * `nextAt`, they remove that one too.
+   * `nextAt`, they remove that one too. They remove at most `versionsMax`, the oldest ones.
    */
-  marksFor(id: string, nextAt: number | undefined, timestamp: number): OutgoingRecord[] {
+  marksFor(
+    id: string,
+    nextAt: number | undefined,
+    timestamp: number,
+    versionsMax = Infinity,
+  ): OutgoingRecord[] {
     const versions = versionsOf(this.#slots.get(id)!)
     const { version, due } = versions.at(-1)!
     const marks: OutgoingRecord[] = []
     if (nextAt !== undefined && due?.repetition) marks.push(nextRunRecord({ id, version }, nextAt, timestamp))
-    for (const old of nextAt === undefined ? versions : versions.slice(0, -1)) {
+    for (const old of (nextAt === undefined ? versions : versions.slice(0, -1)).slice(0, versionsMax)) {
       const name = { id, version: old.version }
       marks.push(tombstone(old.due ? 'job' : 'cancel', name, timestamp))
       if (old.nextAt !== undefined) marks.push(tombstone('next', name, timestamp))
@@ -177,8 +158,7 @@ export class ScheduleTable {
     return marks
   }
 
-  #add(id: string, version: Version): void {
-    const tidyAt = version.decidedAt + TIDY_AFTER_MS
+  #add(id: string, version: Version, tidyAt: number): void {
     let slot = this.#slots.get(id)
     if (slot) {
       if (isTidy(slot)) slot.tidyAt = tidyAt
@@ -238,12 +218,12 @@ function versionsOf({ last, older }: Slot): Version[] {
   return older ? [...older.values(), last] : [last]
 }
 
-/** Returns the version that has the time of the last one, which must be a job. */
-function timedVersionOf(versions: readonly Version[]): Version {
+/** Returns the time of the last version, which must be a job. */
+function nextRunOf(versions: readonly Version[]): number {
   for (let index = versions.length - 1; ; index--) {
     const { due, nextAt } = versions[index]!
     const [own, earlier] = [due!.repetition, versions[index - 1]?.due?.repetition]
     const continues = own && own.cron === earlier?.cron && own.timeZone === earlier.timeZone
-    if (nextAt !== undefined || !continues) return versions[index]!
+    if (nextAt !== undefined || !continues) return nextAt ?? due!.at
   }
 }

@@ -68,6 +68,7 @@ async function createScheduleTopic(client: KafkaClient, queue: string): Promise<
     configs: new Map([...(await readSettings(client, queue, INHERITED)), ...Object.entries(SETTINGS)]),
   }
   await client.retry(async () => {
+    await client.refresh([]) // the controller may have changed
     const { error } = (await createTopics(client, [topic]))[0]!
     if (error && error.error !== 'TOPIC_ALREADY_EXISTS')
       throw new KafkaError(error.error, `cannot create ${name} for scheduled jobs: ${error.message}`)

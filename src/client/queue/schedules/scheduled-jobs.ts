@@ -10,7 +10,7 @@ import type { Job } from '../job.ts'
 import { isFenced, ROUND, ScheduleDispatcher } from './schedule-dispatcher.ts'
 import { ScheduleLog } from './schedule-log.ts'
 import { contentOf } from './schedule-record.ts'
-import { byTime, type WaitingJob } from './schedule-table.ts'
+import { byTime, type ScheduleTable, type WaitingJob } from './schedule-table.ts'
 import { findScheduleTopic, SCHEDULE_PARTITIONS, schedulePartitionOf } from './schedule-topic.ts'
 
 /** A job that waits for its time. */
@@ -40,9 +40,8 @@ export async function listScheduledJobs(
   selection: JobSelection,
   limit: number,
 ): Promise<ScheduledJob[]> {
-  const topic = await findScheduleTopic(client, queue)
-  if (!topic) return []
-  const logs = partitionsOf(selection).map(partition => new ScheduleLog(client, topic, partition, ignore))
+  if (!(await findScheduleTopic(client, queue))) return []
+  const logs = partitionsOf(selection).map(partition => new ScheduleLog(client, queue, partition, ignore))
   await Promise.all(logs.map(log => log.catchUp()))
   const waiting = logs.flatMap(log => select(log.table, selection).map(job => ({ ...job, log })))
   const first = waiting.sort(byTime).slice(0, limit)
@@ -76,6 +75,7 @@ export async function promoteScheduledJobs(
   if (!(await findScheduleTopic(client, queue))) return 0
   let count = 0
   for (const partition of partitionsOf(selection)) {
+    const log = new ScheduleLog(client, queue, partition, ignore)
     // The jobs are chosen once. Otherwise a second attempt could promote the next run of a repeating job.
     let jobs: WaitingJob[] | undefined
     let pauses = client.pauses()
@@ -85,8 +85,8 @@ export async function promoteScheduledJobs(
     }
     for (;;) {
       try {
-        const dispatcher = await ScheduleDispatcher.open(client, { queue, partition, report: ignore })
-        jobs ??= select(dispatcher.jobs, selection).sort(byTime)
+        const dispatcher = await ScheduleDispatcher.open(client, log)
+        jobs ??= select(log.table, selection).sort(byTime)
         await dispatcher.promote(jobs, promoted)
         break
       } catch (error) {
@@ -101,7 +101,7 @@ function partitionsOf({ id }: JobSelection): readonly number[] {
   return id === undefined ? SCHEDULE_PARTITIONS : [schedulePartitionOf(id)]
 }
 
-function select(table: ScheduleDispatcher['jobs'], { id, untilMs }: JobSelection): WaitingJob[] {
+function select(table: ScheduleTable, { id, untilMs }: JobSelection): WaitingJob[] {
   const jobs = id === undefined ? table.list() : [table.find(id) ?? []].flat()
   return jobs.filter(({ at }) => at <= untilMs)
 }
