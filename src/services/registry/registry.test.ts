@@ -39,6 +39,15 @@ test('reads and refused writes create no topic, and the first schema creates a c
     expect(metadata.findTopic('_schemas')!.partitions.map(({ voters }) => voters.length)).toEqual([3])
   }))
 
+test('a lookup of a schema that its subject lacks has the message that clients match', () =>
+  play(async fixture => {
+    await fixture.register(1, 'orders', '"string"')
+    expect(await fixture.call(1, 'POST /subjects/orders', { schema: '"int"' })).toEqual({
+      error_code: 40403,
+      message: 'Schema not found',
+    })
+  }))
+
 test('every broker finds an id at once, also one without a replica', () =>
   play(
     async fixture => {

@@ -239,5 +239,6 @@ function isInvalidSchema(error: unknown): error is RegistryError {
 
 function missingSchema(state: RegistryState, subject: string, includesDeleted: boolean): RegistryError {
   if (!hasSubject(state, subject, includesDeleted)) return subjectNotFound(subject)
-  return new RegistryError('SCHEMA_NOT_FOUND', `Schema not found in subject '${subject}'.`)
+  // @kafkajs/confluent-schema-registry passes this message on, and its users match it exactly.
+  return new RegistryError('SCHEMA_NOT_FOUND', 'Schema not found')
 }
