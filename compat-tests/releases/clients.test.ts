@@ -40,7 +40,20 @@ async function play(port: number) {
     kafkajs: await playKafkajs(bootstrap, 'kafkajs'),
     confluent: await playConfluent(bootstrap, 'confluent'),
     platformatic: await playPlatformatic(bootstrap, 'platformatic'),
+    missingTopic: await useMissingTopics(bootstrap),
   }
+}
+
+/** kafkajs repeats a Metadata request after the error of ZooKeeper's brokers, but not after KRaft's. */
+async function useMissingTopics(bootstrap: string) {
+  const consumer = kafkajs.connectClient(bootstrap).consumer({ groupId: 'early' })
+  const producer = kafkajs.connectClient(bootstrap).producer()
+  const outcome = (call: Promise<unknown>) => call.then(() => 'done', String)
+  await Promise.all([consumer.connect(), producer.connect()])
+  const subscribe = await outcome(consumer.subscribe({ topic: 'unread' }))
+  const send = await outcome(producer.send({ topic: 'unwritten', messages: [{ value: 'a' }] }))
+  await Promise.all([consumer.disconnect(), producer.disconnect()])
+  return { subscribe, send }
 }
 
 async function playJava(bootstrap: string): Promise<string[]> {

@@ -17,7 +17,7 @@ import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import { StreamsGroupHeartbeat } from '../protocol/messages/streams-group-heartbeat.ts'
 import { isOwnApi } from '../protocol/schema.ts'
-import { work } from '../queue.ts'
+import { openQueue, work } from '../queue.ts'
 import { loggerheadSettings } from '../settings/loggerhead-settings.ts'
 import { startEmbeddedBroker } from './embedded-broker.ts'
 
@@ -62,6 +62,26 @@ test('an API that the release has disabled answers UNSUPPORTED_VERSION, and the 
   const answer = await (await connect(broker)).request(ConsumerGroupHeartbeat, 0, join)
   expect(answer).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: text })
   expect(lines).toMatchObject([{ event: 'api-disabled', clientId: 'test', text }])
+})
+
+test.for([
+  ['3.5', 'LEADER_NOT_AVAILABLE'],
+  ['3.6', 'UNKNOWN_TOPIC_OR_PARTITION'],
+  [undefined, 'NONE'],
+] as const)('with Kafka %s, the request that creates a topic gets %s', async ([kafkaVersion, error]) => {
+  await using broker = await createBroker({ kafkaVersion })
+  const client = await connect(broker)
+  const ask = async () => (await client.request(Metadata, 9, { topics: [{ name: 'orders' }] })).topics
+  expect(await ask()).toMatchObject([{ errorCode: ErrorCode[error] }])
+  expect(await ask()).toMatchObject([{ errorCode: ErrorCode.NONE, partitions: [{ partitionIndex: 0 }] }])
+})
+
+test('the helpers and loggerhead/queue still create a topic with its first record', async () => {
+  await using broker = await createBroker({ kafkaVersion: '4.2' })
+  await broker.produce('orders', { value: 'tea' })
+  await using queue = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  await queue.add({ value: 'hello' })
+  expect([await broker.records('orders'), await broker.records('mails')]).toMatchObject([[{}], [{}]])
 })
 
 test('clients see the features of the release, so they do not choose later protocols', async () => {

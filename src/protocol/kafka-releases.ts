@@ -7,6 +7,7 @@
  * lower bounds that 4.0 has raised, because Loggerhead has no older versions. `compat-tests/releases`
  * compares it with real brokers.
  */
+import { ErrorCode } from './errors.ts'
 import type * as apis from './messages/index.ts'
 
 type ApiName = keyof typeof apis
@@ -136,13 +137,17 @@ export interface KafkaRelease {
   readonly disabled: ReadonlySet<string>
   /** The finalized level of each feature, by its name. */
   readonly features: ReadonlyMap<string, number>
+  /** The error that a Metadata request gets for a topic that it has just created. */
+  readonly newTopicError: number
 }
 
 /** Returns a release such as `3.6.1`, or undefined if it is unknown. `3.6` means its latest patch release. */
 export function findKafkaRelease(name: string): KafkaRelease | undefined {
   const [major, minor, patch = Infinity] = name.split('.').map(Number)
   if (!Object.hasOwn(CHANGES, `${major}.${minor}`)) return undefined
-  const release = { name, apis: new Map(), disabled: new Set<string>(), features: new Map() }
+  const hasZooKeeper = (major! - 3 || minor! - 6) < 0
+  const newTopicError = hasZooKeeper ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  const release = { name, apis: new Map(), disabled: new Set<string>(), features: new Map(), newTopicError }
   for (const [since, { apis = {}, disabled, features = {} }] of Object.entries(CHANGES)) {
     const [sinceMajor, sinceMinor, sincePatch = 0] = since.split('.').map(Number)
     if ((sinceMajor! - major! || sinceMinor! - minor! || sincePatch - patch) > 0) break

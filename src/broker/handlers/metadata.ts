@@ -2,9 +2,11 @@
  * Metadata: returns the brokers, and the topics with their partitions and leaders.
  *
  * If a requested topic does not exist, the broker creates it, provided that the request and
- * `auto.create.topics.enable` allow this. The response then waits until clients can use the topic. Otherwise
- * it would contain LEADER_NOT_AVAILABLE, and the client would have to ask again. The response also waits for
- * a topic that another client is creating.
+ * `auto.create.topics.enable` allow this. The response then waits until clients can use the topic. It also
+ * waits for a topic that another client is creating.
+ *
+ * Kafka answers with an error instead, so the client must ask again. Not all do: `subscribe` of kafkajs
+ * fails. A client that is limited to a release of Kafka gets that error, so that its tests notice this.
  *
  * Versions:
  *
@@ -40,7 +42,7 @@ export const metadata = handler(Metadata, {
   versions: [0, 13],
   kind: 'query',
   notes:
-    'When a request creates a topic, the response already contains its leaders. The list of all topics leaves out the logs of services.',
+    'When a request creates a topic, the response already contains its leaders, unless `loggerhead.kafka.version` is set. The list of all topics leaves out the logs of services.',
   encodesParts: true,
   async handle(request, context) {
     const { broker, version } = context
@@ -131,7 +133,9 @@ async function findWanted(
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
-    return await createOnUse(wanted.name, context)
+    const created = await createOnUse(wanted.name, context)
+    const { release } = context.session
+    return release ? unknownTopic(wanted, release.newTopicError) : created
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
