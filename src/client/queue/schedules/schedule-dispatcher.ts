@@ -94,11 +94,12 @@ export class ScheduleDispatcher {
     await this.#log.catchUp()
     const ids = this.#fillRound(() => table.takeReady(nowMs))
     if (ids.length === 0) return
+    // They stay ready until their marks are replayed, whatever becomes of this round.
+    for (const id of ids) table.putBack(id)
     try {
       await this.#settle(ids, job => job.at <= nowMs && table.countVersions(job.id) <= ROUND.versions)
       this.#jobsMax = Math.min(2 * this.#jobsMax, ROUND.jobs)
     } catch (error) {
-      for (const id of ids) table.putBack(id)
       if (!(error instanceof RefusedJob)) throw error
       this.#jobsMax = Math.ceil(ids.length / 2)
       if (ids.length > 1) return
@@ -143,7 +144,8 @@ export class ScheduleDispatcher {
   async #settle(ids: readonly string[], isDue: (job: WaitingJob) => boolean): Promise<void> {
     const { table } = this.#log
     const due = ids.flatMap(id => table.find(id) ?? []).filter(isDue)
-    const [records] = await Promise.all([this.#log.read(due), this.#refreshQueue()])
+    await this.#refreshQueue()
+    const records = await this.#log.read(due)
     const nowMs = this.#client.clock.wall()
     const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
     const marks = ids.flatMap(id => {

@@ -127,7 +127,10 @@ export class ScheduleLog {
       else runs.push([job])
     }
     const found = new Map<number, BatchRecord>()
-    await Promise.all(runs.map(run => this.#readRun(run, found)))
+    const reads = runs.map(run => this.#readRun(run, found))
+    // A read that outlives this call could empty the table in the middle of a replay.
+    await Promise.allSettled(reads)
+    await Promise.all(reads)
     return found
   }
 
