@@ -214,6 +214,14 @@ async function startRedis(folder: string) {
   }
 }
 
+/** Returns the module and the address of each side, as the programs of these rows take them. */
+function queueSides(folder: string, broker: Broker, redis: { address: string }) {
+  return {
+    ours: [join(packageIn(folder), 'dist/queue.js'), broker.address],
+    kafka: ['bullmq', redis.address],
+  }
+}
+
 const bullmq: Row = {
   id: 'bullmq',
   title: '`loggerhead/queue` beside BullMQ on a Redis that syncs each write: jobs of 100 B, 20 at a time',
@@ -221,10 +229,7 @@ const bullmq: Row = {
     const { folder, scale } = bench.options
     await using redis = await startRedis(join(folder, 'redis'))
     const broker = await bench.shared('ours')
-    const sides = {
-      ours: [join(packageIn(folder), 'dist/queue.js'), broker.address],
-      kafka: ['bullmq', redis.address],
-    }
+    const sides = queueSides(folder, broker, redis)
     const run = async (side: string[]) => {
       await bench.createTopic(broker, topic)
       const rates = await runNodeClient<{ added: number; done: number }>(
@@ -252,10 +257,7 @@ const delayed: Row = {
     const { folder, scale } = bench.options
     await using redis = await startRedis(join(folder, 'redis-delayed'))
     const broker = await bench.shared('ours')
-    const sides = {
-      ours: [join(packageIn(folder), 'dist/queue.js'), broker.address],
-      kafka: ['bullmq', redis.address],
-    }
+    const sides = queueSides(folder, broker, redis)
     let turns = 0
     const run = async (side: string[]) => {
       const name = `delayed-${++turns}`
