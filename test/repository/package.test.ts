@@ -476,7 +476,9 @@ test('a worker of a queue loads the Kafka client, and no broker', () => {
   expect(sources).toContain('client/share/share-session-handler.ts')
   // SCRAM needs the hashes, and one file has all classes of errors.
   const others = sources.filter(path => !/^(base|protocol|client)\//.test(path))
-  expect(others).toEqual(['security/hashes.ts', 'kv/errors.ts'])
+  expect(others.sort()).toEqual(['kv/errors.ts', 'security/hashes.ts'])
+  // The commands share these parts.
+  expect(code).not.toContain('"croner"')
   expect((entry + code).includes('import(')).toBe(false)
 })
 
