@@ -279,11 +279,13 @@ export class KafkaClient {
    */
   async requireTopic(name: string, options: { allowCreate?: boolean } = {}): Promise<KnownTopic> {
     const pauses = this.pauses()
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const [topic] = await this.refresh([name], options)
       const error = topic === undefined ? undefined : topicError(topic)
       if (topic && !error) return topic
       const isComing = options.allowCreate && error?.error === 'UNKNOWN_TOPIC_OR_PARTITION'
+      // The request that creates a topic gets this error, and Loggerhead then has the topic already.
+      if (isComing && isFirst) continue
       const mayHelp = error === undefined || isComing || isTemporary(error)
       if (!mayHelp || !(await pauses.next())) throw error ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
     }

@@ -67,7 +67,7 @@ test('an API that the release has disabled answers UNSUPPORTED_VERSION, and the 
 test.for([
   ['3.5', 'LEADER_NOT_AVAILABLE'],
   ['3.6', 'UNKNOWN_TOPIC_OR_PARTITION'],
-  [undefined, 'NONE'],
+  [undefined, 'UNKNOWN_TOPIC_OR_PARTITION'],
 ] as const)('with Kafka %s, the request that creates a topic gets %s', async ([kafkaVersion, error]) => {
   await using broker = await createBroker({ kafkaVersion })
   const client = await connect(broker)

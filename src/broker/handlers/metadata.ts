@@ -2,11 +2,11 @@
  * Metadata: returns the brokers, and the topics with their partitions and leaders.
  *
  * If a requested topic does not exist, the broker creates it, provided that the request and
- * `auto.create.topics.enable` allow this. The response then waits until clients can use the topic. It also
- * waits for a topic that another client is creating.
+ * `auto.create.topics.enable` allow this. As in Kafka, the response has an error for the topic, and the
+ * client must ask again. Listing it at once would hide that some do not, such as `subscribe` of kafkajs.
  *
- * Kafka answers with an error instead, so the client must ask again. Not all do: `subscribe` of kafkajs
- * fails. A client that is limited to a release of Kafka gets that error, so that its tests notice this.
+ * Unlike Kafka's, the response waits until clients can use the topic, so the next request succeeds. It also
+ * waits for a topic that another client is creating.
  *
  * Versions:
  *
@@ -42,7 +42,7 @@ export const metadata = handler(Metadata, {
   versions: [0, 13],
   kind: 'query',
   notes:
-    'When a request creates a topic, the response already contains its leaders, unless `loggerhead.kafka.version` is set. The list of all topics leaves out the logs of services.',
+    'A request that creates a topic gets UNKNOWN_TOPIC_OR_PARTITION (3), and the next one gets its leaders. The list of all topics leaves out the logs of services.',
   encodesParts: true,
   async handle(request, context) {
     const { broker, version } = context
@@ -133,9 +133,11 @@ async function findWanted(
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
-    const created = await createOnUse(wanted.name, context)
-    const { release } = context.session
-    return release ? unknownTopic(wanted, release.newTopicError) : created
+    await createOnUse(wanted.name, context)
+    return unknownTopic(
+      wanted,
+      context.session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    )
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
