@@ -10,6 +10,7 @@
 import { ensureEntry } from '../../../base/collections/maps.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
 import { acquireGroupLock, type GroupLock } from '../../../client/group-lock.ts'
+import type { PartitionOffset } from '../../../client/group-offsets.ts'
 import { listGroups, offsetsOfGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
@@ -76,18 +77,20 @@ async function sendLetters(
     offset: Math.max(start, sent.get(topicPartitionKey(partition)) ?? 0),
     endOffset: end,
   }))
+  const moveBookmark = async (offsets: readonly PartitionOffset[]) => {
+    // If the lock has expired, another run may have moved the bookmark further.
+    await lock?.requireHeld()
+    if (!options.dry) await alterShareOffsets(client, bookmark, offsets)
+  }
   // A user who may not move the bookmark must find out before the first record is sent.
-  if (!options.dry) await alterShareOffsets(client, bookmark, positions)
+  await moveBookmark(positions)
   const topics = new Set((await fetchShareOffsets(client, group)).map(({ topic }) => topic))
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
   for await (const batch of new PartitionFetcher(client, positions).batches()) {
     await lock?.requireHeld()
     await redrive.send(batch)
-    // Another run may have moved the bookmark further.
-    await lock?.requireHeld()
     const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
-    const offset = Math.min(batch.nextOffset, endOffset)
-    if (!options.dry) await alterShareOffsets(client, bookmark, [{ ...batch, offset }])
+    await moveBookmark([{ ...batch, offset: Math.min(batch.nextOffset, endOffset) }])
   }
   const counts = [...redrive.counts.values()]
   if (counts.length === 0) terminal.note(`${letterTopic} has no new dead letters of ${group}`)
