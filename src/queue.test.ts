@@ -108,6 +108,33 @@ test('a worker goes on after a full reset, with its from and its config', { tags
   expect(attempts).toEqual([1, 2])
 })
 
+test.for([undefined, 'end'] as const)(
+  'with from: %s, workers get the jobs that are added between a full reset and their return',
+  { tags: ['system'] },
+  async from => {
+    const config = { 'group.share.heartbeat.interval.ms': 1_000, 'num.partitions': 2 }
+    await using broker = await createBroker({ config })
+    const brokers = [broker.address]
+    await using mails = await openQueue({ brokers, topic: 'mails' })
+    const values: string[] = []
+    const options = { brokers, ...group, from, onError() {} }
+    await using _first = await work(options, job => values.push(String(job.value)))
+    await using _second = await work(options, job => values.push(String(job.value)))
+    await broker.reset()
+    await mails.add({ value: 'plain' })
+    await mails.add({ value: 'scheduled', delayMs: 0 })
+    await broker.waitForGroup('mailer', { members: 2, timeoutMs: 30_000 })
+    await expect.poll(() => values.toSorted(), { timeout: 10_000 }).toEqual(['plain', 'scheduled'])
+  },
+)
+
+test('jobs without a key take turns among the partitions, whatever is added between them', async () => {
+  await using broker = await createBroker({ topics: [{ name: 'mails', partitions: 2 }] })
+  await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  const [first, , second] = await Promise.all([mails.add({}), mails.add({ key: 'ada' }), mails.add({})])
+  expect(first.partition).not.toBe(second.partition)
+})
+
 test('scheduled jobs are listed by time, and promoted up to a time with all their parts', async () => {
   await using broker = await createBroker({ topics: [{ name: 'mails', partitions: 3 }] })
   const brokers = [broker.address]

@@ -216,7 +216,7 @@ class JobQueue implements Queue {
 
   async promote(id: string): Promise<boolean> {
     requireId(id)
-    return (await this.#promote(selectionOf({ id }))) > 0
+    return (await this.#promote({ id, untilMs: Number.POSITIVE_INFINITY })) > 0
   }
 
   async promoteAll(filter: Pick<ScheduleFilter, 'until'> = {}): Promise<number> {

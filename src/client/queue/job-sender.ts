@@ -24,14 +24,14 @@ const REPLACED =
 export class JobSender {
   readonly #client: KafkaClient
   readonly #topic: string
-  readonly #prepare: () => Promise<void>
+  readonly #prepare: () => Promise<unknown>
   readonly #producer: Producer
-  #prepared: Promise<void> | undefined
+  #prepared: Promise<unknown> | undefined
   #expiresMs = 0
   #turn: number
 
   /** `prepare` must create the topic if it is missing, and make it known to the client. */
-  constructor(client: KafkaClient, topic: string, prepare: () => Promise<void>) {
+  constructor(client: KafkaClient, topic: string, prepare: () => Promise<unknown>) {
     this.#client = client
     this.#topic = topic
     this.#prepare = prepare
@@ -40,7 +40,7 @@ export class JobSender {
   }
 
   /** Resolves when the client knows the topic. */
-  ready(): Promise<void> {
+  ready(): Promise<unknown> {
     const nowMs = this.#client.clock.mono()
     if (this.#prepared && nowMs < this.#expiresMs) return this.#prepared
     this.#expiresMs = nowMs + METADATA_AGE_MS
@@ -56,7 +56,8 @@ export class JobSender {
       await prepared
       try {
         const count = this.#client.view.topics.get(this.#topic)!.partitions.length
-        const partition = choosePartition(this.#topic, count, record, this.#turn++)
+        const partition = choosePartition(this.#topic, count, record, this.#turn)
+        if (record.key === null && record.partition === undefined) this.#turn++
         return { partition, offset: await this.#producer.submit(this.#topic, partition, [record]) }
       } catch (error) {
         if (isRepeated || !(error instanceof KafkaError && REPLACED.test(error.error))) throw error
@@ -65,7 +66,7 @@ export class JobSender {
     }
   }
 
-  #forget(prepared: Promise<void>): void {
+  #forget(prepared: Promise<unknown>): void {
     if (this.#prepared === prepared) this.#prepared = undefined
   }
 }

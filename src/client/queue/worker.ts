@@ -12,11 +12,14 @@
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import { describeConfigs } from '../admin/configs.ts'
+import type { KnownTopic } from '../cluster-view.ts'
 import { findGroup } from '../groups.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
+import { alterShareOffsets } from '../share/share-offsets.ts'
 import { prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
@@ -128,6 +131,8 @@ class JobRunner implements Worker {
   readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
+  /** The ids that the topics had when the worker started. */
+  #firstTopicIds: readonly string[] = []
   #scheduler: JobScheduler | undefined
   #isolationError: Error | undefined
   #timeout: Timer | undefined
@@ -149,7 +154,7 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
-      rejoining: () => this.#prepareIfDeleted().catch(error => void (this.#closing || onError(error))),
+      rejoining: () => this.#restoreGroup(),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
@@ -159,6 +164,7 @@ class JobRunner implements Worker {
     const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
       await this.#prepare()
+      this.#firstTopicIds = this.#findTopics().map(({ topicId }) => topicId)
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -201,9 +207,27 @@ class JobRunner implements Worker {
     await prepareShareGroup(this.#client, { group, topics, config, allowCreate: false })
   }
 
-  /** A reset deletes the group with its settings. Without `from`, the new one would skip jobs. */
-  async #prepareIfDeleted(): Promise<void> {
-    if (!(await findGroup(this.#client, this.#options.group))) await this.#prepare()
+  #findTopics(): KnownTopic[] {
+    return this.#options.topics.map(topic => this.#client.view.topics.get(topic)!)
+  }
+
+  /**
+   * A reset deletes the group with its settings, and the topics. All jobs of their successors were added
+   * while this worker ran, so the new group begins with the first of them, whatever `from` says.
+   */
+  async #restoreGroup(): Promise<void> {
+    const { group } = this.#options
+    // A group with a topic that this user may not see exists, but is not described.
+    if (await findGroup(this.#client, group).catch(trueFor('TOPIC_AUTHORIZATION_FAILED'))) return
+    await this.#prepare()
+    const starts = this.#findTopics()
+      .filter(({ topicId }) => !this.#firstTopicIds.includes(topicId))
+      .flatMap(({ name, partitions }) =>
+        partitions.map((_, partition) => ({ topic: name, partition, offset: 0 })),
+      )
+    if (starts.length === 0) return
+    // If the group has a member by now, another worker was first, and has done the same.
+    await alterShareOffsets(this.#client, group, starts).catch(trueFor('NON_EMPTY_GROUP'))
   }
 
   async #close(): Promise<void> {
@@ -308,5 +332,13 @@ class JobRunner implements Worker {
       expire,
       'job-timeout',
     )
+  }
+}
+
+/** Returns a handler of rejections that turns one error of Kafka into true, and throws all others. */
+function trueFor(name: ErrorName): (error: unknown) => true {
+  return error => {
+    if (error instanceof KafkaError && error.error === name) return true
+    throw error
   }
 }

@@ -20,7 +20,7 @@ export interface ShareMemberOptions {
   readonly topics: readonly string[]
   /** Called with the first assignment, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
-  /** Called before a member that the coordinator has forgotten joins again. Must not reject. */
+  /** Called before a member that the coordinator has forgotten joins again. If it rejects, it is repeated. */
   rejoining?: (() => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
@@ -42,6 +42,7 @@ export class ShareMember {
   #eagerBeats = 0
   #timer: Timer | undefined
   #beating: Promise<void> | undefined
+  #isForgotten = false
   #isLeaving = false
 
   constructor(client: KafkaClient, options: ShareMemberOptions) {
@@ -67,7 +68,9 @@ export class ShareMember {
   }
 
   async #beat(): Promise<void> {
+    if (this.#isForgotten) await this.#options.rejoining?.()
     const answer = await this.#ask(this.#epoch, this.#options.topics)
+    this.#isForgotten = false
     this.#epoch = answer.memberEpoch
     this.#intervalMs = answer.heartbeatIntervalMs
     const assignment = answer.assignment?.topicPartitions
@@ -83,10 +86,10 @@ export class ShareMember {
     const eager = { minMs: EAGER_MS, maxMs: this.#intervalMs, factor: 1.5 }
     const beat = () => {
       this.#beating = this.#beat()
-        .catch(async error => {
+        .catch(error => {
           if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
             this.#epoch = JOIN_EPOCH
-            if (!this.#isLeaving) await this.#options.rejoining?.()
+            this.#isForgotten = true
           } else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())

@@ -54,7 +54,7 @@ export async function prepareShareGroup(client: KafkaClient, start: ShareStart):
 /** Waits for a topic as `KafkaClient.requireTopic` does. If it is missing, the error has its name. */
 export async function requireNamedTopic(client: KafkaClient, topic: string, allowCreate: boolean) {
   try {
-    await client.requireTopic(topic, { allowCreate })
+    return await client.requireTopic(topic, { allowCreate })
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
     if (error.error === 'UNKNOWN_TOPIC_OR_PARTITION')

@@ -35,10 +35,10 @@ export function schedulePartitionOf(id: string): number {
 /** Returns the schedule topic of a queue, or undefined if there is none. Throws if it cannot be used. */
 export async function findScheduleTopic(client: KafkaClient, queue: string): Promise<KnownTopic | undefined> {
   const name = scheduleTopicOf(queue)
-  const [known] = await client.refresh([name])
-  if (known?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return undefined
-  await requireNamedTopic(client, name, false)
-  const topic = client.view.topics.get(name)!
+  const topic = await requireNamedTopic(client, name, false).catch(error => {
+    if (!(error instanceof KafkaError && error.error === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+  })
+  if (!topic) return undefined
   const { length } = topic.partitions
   if (length < SCHEDULE_PARTITIONS.length) {
     const remedy = `loggerhead topic add-partitions ${name} --num ${SCHEDULE_PARTITIONS.length - length}`
