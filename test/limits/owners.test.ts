@@ -93,11 +93,12 @@ test.each([{ 'loggerhead.topics.max': 15 }, { 'loggerhead.partitions.max': 15 }]
             .get(nodeId)!
             .clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
           const connection = await client.toBroker(nodeId)
-          const { topics } = await connection.request(Metadata, {
-            topics: [{ name }],
-            allowAutoTopicCreation: true,
-          })
-          return errorName(topics[0]!.errorCode)
+          const ask = async () => {
+            const request = { topics: [{ name }], allowAutoTopicCreation: true }
+            return errorName((await connection.request(Metadata, request)).topics[0]!.errorCode)
+          }
+          const first = await ask()
+          return first === 'UNKNOWN_TOPIC_OR_PARTITION' ? ask() : first
         }
         expect(await fill('NONE', use)).toEqual(['POLICY_VIOLATION', 'NONE'])
         await cluster.brokers.get(controllerId)!.close()
