@@ -119,13 +119,16 @@ describe('kafkajs', () => {
     const producer = client.producer({ retry: { retries: 0 } })
     await Promise.all([admin.connect(), producer.connect()])
     for (let i = 0; i < 20; i++) {
-      await producer.send({ topic: `on-use-${i}`, messages: [{ value: 'a' }] })
+      const send = () => producer.send({ topic: `on-use-${i}`, messages: [{ value: 'a' }] })
+      // As in Kafka, the request that creates the topic does not find it.
+      await expect(send()).rejects.toThrow('does not host this topic-partition')
+      await send()
       await admin.createTopics({ topics: [{ topic: `made-${i}`, numPartitions: 3 }], waitForLeaders: false })
       const { topics } = await admin.fetchTopicMetadata({ topics: [`made-${i}`] })
       expect(topics[0]!.partitions.map(partition => partition.leader)).toEqual([1, 1, 1])
     }
     await Promise.all([admin.disconnect(), producer.disconnect()])
-    expect(lines.filter(line => !line.includes('partitioner'))).toEqual([])
+    expect(lines.filter(line => !/partitioner|does not host/.test(line))).toEqual([])
   })
 
   test('receives its first assignment at once', async ({ broker }) => {

@@ -10,6 +10,7 @@ let shop: Awaited<ReturnType<typeof startShop>>
 
 test.beforeAll(async () => {
   broker = await connectBroker()
+  for (const topic of ['orders', 'shipments']) await broker.createTopic(topic)
   shop = await startShop()
   await broker.waitForGroup('shop')
 })
