@@ -52,7 +52,7 @@ export const metadata = handler(Metadata, {
       : undefined
     const found = await findTopics(request, context)
     // The topics are encoded apart from the response, so `respond` does not see their errors.
-    const failed = found.find(one => 'errorCode' in one)
+    const failed = found.filter(one => 'errorCode' in one).find(one => !isJustCreated(one, context))
     if (failed) context.session.usage?.recordError(Metadata.name, failed.errorCode, failed.name ?? undefined)
     const topics = await broker.topicEncoder.encode(found, { version, operationsOn }, budgetOf(context))
     return {
@@ -134,13 +134,22 @@ async function findWanted(
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
     await createOnUse(wanted.name, context)
-    return unknownTopic(
-      wanted,
-      context.session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-    )
+    return unknownTopic(wanted, newTopicErrorOf(context))
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
+}
+
+function newTopicErrorOf({ session }: HandlerContext): number {
+  return session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+/** The error for a topic that the request has created is a normal step, and no mistake of the client. */
+function isJustCreated({ name, errorCode }: MetadataTopic, context: HandlerContext): boolean {
+  return (
+    errorCode === newTopicErrorOf(context) &&
+    context.broker.cluster.metadata.findTopic(name ?? '') !== undefined
+  )
 }
 
 function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerContext): boolean {

@@ -6,7 +6,7 @@ test('a connection shows its last errors with their topics, also after it has cl
   ConsoleFixture.play(
     async fixture => {
       const { client } = fixture.cluster
-      await fixture.createTopic('orders')
+      await client.requireTopic('orders', { allowCreate: true })
       await client.refresh(['orders', 'odrers'])
       const topics = [0, 7].map(partitionIndex => ({
         name: partitionIndex === 0 ? 'orders' : 'gone',
