@@ -1,6 +1,8 @@
 import { Kafka } from 'kafkajs'
-import { test } from 'loggerhead/vitest'
+import { brokerTest } from 'loggerhead/vitest'
 import { expect } from 'vitest'
+
+const test = brokerTest({ topics: ['orders'] })
 
 // The code under test. A real test would import it.
 async function placeOrder(kafka: Kafka, order: { id: string; total: number }) {
