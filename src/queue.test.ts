@@ -108,25 +108,28 @@ test('a worker goes on after a full reset, with its from and its config', { tags
   expect(attempts).toEqual([1, 2])
 })
 
-test.for([undefined, 'end'] as const)(
-  'with from: %s, workers get the jobs that are added between a full reset and their return',
-  { tags: ['system'] },
-  async from => {
-    const config = { 'group.share.heartbeat.interval.ms': 1_000, 'num.partitions': 2 }
-    await using broker = await createBroker({ config })
-    const brokers = [broker.address]
-    await using mails = await openQueue({ brokers, topic: 'mails' })
-    const values: string[] = []
-    const options = { brokers, ...group, from, onError() {} }
-    await using _first = await work(options, job => values.push(String(job.value)))
-    await using _second = await work(options, job => values.push(String(job.value)))
-    await broker.reset()
-    await mails.add({ value: 'plain' })
-    await mails.add({ value: 'scheduled', delayMs: 0 })
-    await broker.waitForGroup('mailer', { members: 2, timeoutMs: 30_000 })
-    await expect.poll(() => values.toSorted(), { timeout: 10_000 }).toEqual(['plain', 'scheduled'])
-  },
-)
+test('workers get the jobs that are added between a full reset and their return', {
+  tags: ['system'],
+}, async () => {
+  await using broker = await createBroker({ config: { 'group.share.heartbeat.interval.ms': 500 } })
+  const brokers = [broker.address]
+  const values: string[] = []
+  const start = (topics: string[]) =>
+    work({ brokers, group: 'mailer', topics, onError() {} }, job => values.push(String(job.value)))
+  await using mails = await openQueue({ brokers, topic: 'mails' })
+  await using _first = await start(['mails', 'never-created-again'])
+  await using _second = await start(['letters'])
+  await broker.reset()
+  // A second reset comes while a worker restores the settings of its group.
+  const slow = broker.faults.delay('IncrementalAlterConfigs', 30_000, { when: 'after' })
+  await mails.add({ value: 'deleted' })
+  await expect.poll(() => slow.hits).toBe(1)
+  await broker.reset()
+  await mails.add({ value: 'plain' })
+  await mails.add({ value: 'scheduled', delayMs: 0 })
+  await broker.produce('letters', { value: 'letter' })
+  await expect.poll(() => values.toSorted(), { timeout: 20_000 }).toEqual(['letter', 'plain', 'scheduled'])
+})
 
 test('jobs without a key take turns among the partitions, whatever is added between them', async () => {
   await using broker = await createBroker({ topics: [{ name: 'mails', partitions: 2 }] })

@@ -12,15 +12,14 @@
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { describeConfigs } from '../admin/configs.ts'
-import type { KnownTopic } from '../cluster-view.ts'
-import { findGroup } from '../groups.ts'
 import type { KafkaClient } from '../kafka-client.ts'
+import { isTemporary } from '../retry.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
-import { alterShareOffsets } from '../share/share-offsets.ts'
-import { prepareShareGroup } from '../share/share-start.ts'
+import type { ShareAssignment } from '../share/share-member.ts'
+import { OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -38,7 +37,8 @@ export interface WorkerOptions {
   /**
    * Where the group begins in a topic that it has never read. This changes the group's setting
    * `share.auto.offset.reset` if it differs, which needs the right ALTER_CONFIGS on the group. By default,
-   * the setting stays as it is, and a new group begins at the end.
+   * a new group begins at the end, and a topic that is created again while the worker runs is read from its
+   * start.
    */
   from?: 'start' | 'end' | undefined
   /**
@@ -131,8 +131,8 @@ class JobRunner implements Worker {
   readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
-  /** The ids that the topics had when the worker started. */
-  #firstTopicIds: readonly string[] = []
+  /** The ids of the topics for which the group's settings were checked. */
+  readonly #preparedTopicIds = new Set<string>()
   #scheduler: JobScheduler | undefined
   #isolationError: Error | undefined
   #timeout: Timer | undefined
@@ -154,7 +154,7 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
-      rejoining: () => this.#restoreGroup(),
+      preparing: assignment => this.#prepareNewTopics(assignment),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
@@ -163,8 +163,9 @@ class JobRunner implements Worker {
   async start(): Promise<void> {
     const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
-      await this.#prepare()
-      this.#firstTopicIds = this.#findTopics().map(({ topicId }) => topicId)
+      await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
+      for (const topic of topics) this.#preparedTopicIds.add(this.#client.view.topicIdOf(topic))
+      await this.#skipAbortedJobs(topics)
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -189,45 +190,41 @@ class JobRunner implements Worker {
     return this.close()
   }
 
-  async #prepare(): Promise<void> {
-    await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
-    this.#isolationError = await this.#skipAbortedJobs().catch(error => error)
-  }
-
   /**
    * By default, a share group also gets the jobs of aborted transactions, and so would run scheduled ones
-   * twice. A level that somebody has chosen for the group stays. Only scheduled jobs make a failure an error.
+   * twice. Only scheduled jobs make a failure an error.
    */
-  async #skipAbortedJobs(): Promise<void> {
-    const { group, topics } = this.#options
-    const read = () => describeConfigs(this.#client, { type: 'group', name: group }, [ISOLATION])
+  async #skipAbortedJobs(topics: readonly string[]): Promise<void> {
+    const setting = this.#setDefault(topics, ISOLATION, 'read_committed')
+    this.#isolationError = await setting.catch(error => error)
+  }
+
+  /** Changes a setting of the group, unless somebody has chosen a value for it. */
+  async #setDefault(topics: readonly string[], name: string, value: string): Promise<void> {
+    const { group } = this.#options
+    const read = () => describeConfigs(this.#client, { type: 'group', name: group }, [name])
     const [setting] = await this.#client.retry(read).catch(() => [])
-    if (setting?.source === 'group') return
-    const config = { [ISOLATION]: 'read_committed' }
+    const config = { [name]: setting?.source === 'group' ? setting.value! : value }
     await prepareShareGroup(this.#client, { group, topics, config, allowCreate: false })
   }
 
-  #findTopics(): KnownTopic[] {
-    return this.#options.topics.map(topic => this.#client.view.topics.get(topic)!)
-  }
-
   /**
-   * A reset deletes the group with its settings, and the topics. All jobs of their successors were added
-   * while this worker ran, so the new group begins with the first of them, whatever `from` says.
+   * Runs before the first fetch from a topic that was created again. All its jobs were added while this
+   * worker ran, so none is to be skipped. After a reset, the group has also lost its settings.
    */
-  async #restoreGroup(): Promise<void> {
-    const { group } = this.#options
-    // A group with a topic that this user may not see exists, but is not described.
-    if (await findGroup(this.#client, group).catch(trueFor('TOPIC_AUTHORIZATION_FAILED'))) return
-    await this.#prepare()
-    const starts = this.#findTopics()
-      .filter(({ topicId }) => !this.#firstTopicIds.includes(topicId))
-      .flatMap(({ name, partitions }) =>
-        partitions.map((_, partition) => ({ topic: name, partition, offset: 0 })),
-      )
-    if (starts.length === 0) return
-    // If the group has a member by now, another worker was first, and has done the same.
-    await alterShareOffsets(this.#client, group, starts).catch(trueFor('NON_EMPTY_GROUP'))
+  async #prepareNewTopics(assignment: ShareAssignment): Promise<void> {
+    if (assignment.every(({ topicId }) => this.#preparedTopicIds.has(topicId))) return
+    const known = await this.#client.refresh(this.#options.topics)
+    const topics = known.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(({ name }) => name)
+    await this.#skipAbortedJobs(topics)
+    try {
+      await prepareShareGroup(this.#client, { ...this.#options, topics, allowCreate: false })
+      if (!this.#options.from) await this.#setDefault(topics, OFFSET_RESET, 'earliest')
+    } catch (error) {
+      if (isTemporary(error)) throw error
+      if (!this.#closing) this.#options.onError(error as Error)
+    }
+    for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
   }
 
   async #close(): Promise<void> {
@@ -332,13 +329,5 @@ class JobRunner implements Worker {
       expire,
       'job-timeout',
     )
-  }
-}
-
-/** Returns a handler of rejections that turns one error of Kafka into true, and throws all others. */
-function trueFor(name: ErrorName): (error: unknown) => true {
-  return error => {
-    if (error instanceof KafkaError && error.error === name) return true
-    throw error
   }
 }

@@ -20,8 +20,8 @@ export interface ShareMemberOptions {
   readonly topics: readonly string[]
   /** Called with the first assignment, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
-  /** Called before a member that the coordinator has forgotten joins again. If it rejects, it is repeated. */
-  rejoining?: (() => Promise<void>) | undefined
+  /** Called before `assigned`, which waits for it. If it rejects, the next heartbeat calls it again. */
+  preparing?: ((assignment: ShareAssignment) => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }
@@ -42,7 +42,6 @@ export class ShareMember {
   #eagerBeats = 0
   #timer: Timer | undefined
   #beating: Promise<void> | undefined
-  #isForgotten = false
   #isLeaving = false
 
   constructor(client: KafkaClient, options: ShareMemberOptions) {
@@ -68,13 +67,12 @@ export class ShareMember {
   }
 
   async #beat(): Promise<void> {
-    if (this.#isForgotten) await this.#options.rejoining?.()
     const answer = await this.#ask(this.#epoch, this.#options.topics)
-    this.#isForgotten = false
     this.#epoch = answer.memberEpoch
     this.#intervalMs = answer.heartbeatIntervalMs
     const assignment = answer.assignment?.topicPartitions
     if (!assignment || JSON.stringify(assignment) === this.#assignment) return
+    if (!this.#isLeaving) await this.#options.preparing?.(assignment)
     this.#assignment = JSON.stringify(assignment)
     this.#options.assigned(assignment)
   }
@@ -87,10 +85,8 @@ export class ShareMember {
     const beat = () => {
       this.#beating = this.#beat()
         .catch(error => {
-          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
-            this.#epoch = JOIN_EPOCH
-            this.#isForgotten = true
-          } else if (!this.#isLeaving) this.#options.failed(error)
+          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) this.#epoch = JOIN_EPOCH
+          else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())
     }

@@ -39,15 +39,15 @@ export async function prepareShareGroup(client: KafkaClient, start: ShareStart):
   )
   if (wanted.length === 0) return
   const changes = (await missingOf(client, group, wanted)) ?? wanted
-  if (changes.length === 0) return
-  await client.retry(() => alter(client, group, changes))
+  if (changes.length > 0) await client.retry(() => alter(client, group, changes))
   // A leader that has not heard of the changes yet would begin at the wrong place, or skip a dead letter.
+  // Another member may have made them a moment ago.
   const partitions = topics.flatMap(topic => client.view.topics.get(topic)!.partitions)
   for (const leader of new Set(partitions.map(({ leader }) => leader))) {
     const pauses = client.pauses()
-    while ((await missingOf(client, group, changes, leader))?.length)
+    while ((await missingOf(client, group, wanted, leader))?.length)
       if (!(await pauses.next()))
-        throw new KafkaError('REQUEST_TIMED_OUT', `broker ${leader} does not show ${textOf(changes)} yet`)
+        throw new KafkaError('REQUEST_TIMED_OUT', `broker ${leader} does not show ${textOf(wanted)} yet`)
   }
 }
 
