@@ -135,7 +135,8 @@ export class ScheduleDispatcher {
       if (id === undefined) break
       ids.push(id)
       const { table } = this.#log
-      bytes += (table.find(id)?.bytes ?? 0) + table.countVersions(id) * (id.length + MARK_BYTES)
+      bytes += (table.find(id)?.bytes ?? 0) + (table.findPredecessor(id)?.bytes ?? 0)
+      bytes += table.countVersions(id) * (id.length + MARK_BYTES)
     }
     return ids
   }
@@ -145,7 +146,11 @@ export class ScheduleDispatcher {
     const { table } = this.#log
     const due = ids.flatMap(id => table.find(id) ?? []).filter(isDue)
     await this.#refreshQueue()
-    const records = await this.#log.read(due)
+    // After a long outage, the table can have versions whose tombstones were compacted away unseen.
+    const predecessors = ids.flatMap(id => table.findPredecessor(id) ?? [])
+    const records = await this.#log.read([...due, ...predecessors])
+    if (predecessors.some(({ offset }) => !records.has(offset)))
+      throw this.#log.startOver('a replaced job is gone')
     const nowMs = this.#client.clock.wall()
     const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
     const marks = ids.flatMap(id => {

@@ -20,7 +20,7 @@ import { type LeaderOutcome, sendToLeaders } from '../../leader-requests.ts'
 import { isolationLevel, type OffsetBounds, readBounds } from '../../offsets.ts'
 import { topicPartitionKey } from '../../topic-partition.ts'
 import { parseScheduleEvent } from './schedule-record.ts'
-import { ScheduleTable, type WaitingJob } from './schedule-table.ts'
+import { type RecordPlace, ScheduleTable } from './schedule-table.ts'
 import { scheduleTopicOf } from './schedule-topic.ts'
 
 type Fetched = Pick<
@@ -119,8 +119,8 @@ export class ScheduleLog {
   }
 
   /** Returns the records of jobs, by offset. It lacks those that were deleted or compacted away. */
-  async read(jobs: readonly WaitingJob[]): Promise<Map<number, BatchRecord>> {
-    const runs: WaitingJob[][] = []
+  async read(jobs: readonly RecordPlace[]): Promise<Map<number, BatchRecord>> {
+    const runs: RecordPlace[][] = []
     for (const job of jobs.toSorted((a, b) => a.offset - b.offset)) {
       const run = runs.at(-1)
       if (run && job.offset - run.at(-1)!.offset <= NEIGHBOUR_OFFSETS) run.push(job)
@@ -134,7 +134,7 @@ export class ScheduleLog {
     return found
   }
 
-  async #readRun(run: readonly WaitingJob[], found: Map<number, BatchRecord>): Promise<void> {
+  async #readRun(run: readonly RecordPlace[], found: Map<number, BatchRecord>): Promise<void> {
     for (let left = run; left.length > 0; ) {
       const [wanted, { offset }] = [new Set(left.map(job => job.offset)), left[0]!]
       // A broker returns at least one batch, however small the limit.

@@ -16,18 +16,20 @@ import type { OutgoingRecord } from '../../producer.ts'
 import { nextRunRecord, type ScheduleEvent, tombstone } from './schedule-record.ts'
 import type { DueTime } from './timing.ts'
 
-/** A job that waits for its time. Its content is in the record at `offset`. */
-export interface WaitingJob extends DueTime {
-  readonly id: string
+/** Where a record is in its partition, and its size. */
+export interface RecordPlace {
   readonly offset: number
   readonly bytes: number
 }
 
+/** A job that waits for its time. Its content is in the record at `offset`. */
+export interface WaitingJob extends DueTime, RecordPlace {
+  readonly id: string
+}
+
 /** A record of `add` or, without `due`, of `cancel`. */
-interface Version {
+interface Version extends RecordPlace {
   readonly version: string
-  readonly offset: number
-  readonly bytes: number
   readonly due: DueTime | undefined
   /** The time of the next run, if a worker has stored one. */
   nextAt: number | undefined
@@ -93,7 +95,15 @@ export class ScheduleTable {
     const slot = this.#slots.get(id)
     if (!slot?.last.due) return undefined
     const { offset, bytes, due } = slot.last
-    return { id, offset, bytes, at: nextRunOf(versionsOf(slot)), repetition: due.repetition }
+    const timed = timedVersionOf(slot)
+    return { id, offset, bytes, at: timed.nextAt ?? timed.due!.at, repetition: due.repetition }
+  }
+
+  /** Returns the replaced version whose schedule a job continues, if there is one. */
+  findPredecessor(id: string): RecordPlace | undefined {
+    const slot = this.#slots.get(id)
+    const timed = slot?.last.due && timedVersionOf(slot)
+    return timed === slot?.last ? undefined : timed
   }
 
   /** Returns the number of records of `add` and `cancel` that an id has. */
@@ -218,12 +228,13 @@ function versionsOf({ last, older }: Slot): Version[] {
   return older ? [...older.values(), last] : [last]
 }
 
-/** Returns the time of the last version, which must be a job. */
-function nextRunOf(versions: readonly Version[]): number {
+/** Returns the version that has the time of the last one, which must be a job. */
+function timedVersionOf(slot: Slot): Version {
+  const versions = versionsOf(slot)
   for (let index = versions.length - 1; ; index--) {
     const { due, nextAt } = versions[index]!
     const [own, earlier] = [due!.repetition, versions[index - 1]?.due?.repetition]
     const continues = own && own.cron === earlier?.cron && own.timeZone === earlier.timeZone
-    if (nextAt !== undefined || !continues) return nextAt ?? due!.at
+    if (nextAt !== undefined || !continues) return versions[index]!
   }
 }
