@@ -55,6 +55,17 @@ export class ClusterView {
   }
 
   /**
+   * Forgets the leader of a partition, which has not answered, in all partitions of the topic. So the next
+   * request for one of them asks for metadata first.
+   */
+  forgetLeader(name: string, partition: number): void {
+    const [topic, leader] = [this.topics.get(name), this.findPartition(name, partition)?.leader]
+    if (!topic || leader === -1) return
+    const partitions = topic.partitions.map(one => (one.leader === leader ? { ...one, leader: -1 } : one))
+    this.topics.set(name, { ...topic, partitions })
+  }
+
+  /**
    * Returns the id of a topic, for requests that identify topics by id. If the broker has no topic ids,
    * returns the zero UUID. This UUID is never sent, because such a broker does not support these requests.
    */

@@ -5,7 +5,7 @@
  * advertise. If no bootstrap address can be reached, the client reports the error immediately, unless it
  * `waitsForStart`. After a first successful connection, it retries until `timeoutMs` has passed.
  */
-import type { Clock } from '../base/clock.ts'
+import { type Clock, waitAtMost } from '../base/clock.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
@@ -60,7 +60,10 @@ const CUT_OFF_ERRORS: ReadonlySet<string> = new Set<ErrorName>([
   'NOT_CONTROLLER',
   'COORDINATOR_NOT_AVAILABLE',
 ])
-const DOUBTS_MAX = 2
+/** The number of other brokers that are asked at a time, if one knows no controller. */
+const PROBES_MAX = 4
+/** The wait for their answers. Later ones still count for later requests. */
+const PROBE_MS = 1_000
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
 /** Problems that another attempt does not solve. */
@@ -87,9 +90,12 @@ export class KafkaClient {
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
   readonly #opening = new Set<BrokerConnection>()
   readonly #coordinators = new Map<string, BrokerAddress>()
-  /** The connection for `toAny`, once another one has given reason for doubt. */
+  /** The brokers of the last response that had a controller. One that is cut off lists only itself. */
+  #members: readonly BrokerNode[] = []
+  /** The connection for `toAny`, once another one has known no controller. */
   #preferred: BrokerConnection | undefined
-  #doubts = 0
+  #isProbing = false
+  #probes = 0
   /** That of the options, until a broker asks for another mechanism. */
   #login: ClientLogin | undefined
   #hasConnected = false
@@ -109,8 +115,7 @@ export class KafkaClient {
    * broker. The caller must close it.
    */
   clone(): KafkaClient {
-    const bootstrap = [...this.view.brokers.values(), ...this.#options.bootstrap]
-    const clone = new KafkaClient({ ...this.#options, bootstrap, login: this.#login })
+    const clone = new KafkaClient({ ...this.#options, bootstrap: this.#addresses(), login: this.#login })
     clone.#hasConnected = this.#hasConnected
     return clone
   }
@@ -122,9 +127,8 @@ export class KafkaClient {
       const connection = await connecting.catch(() => undefined)
       if (connection?.isOpen) return connection
     }
-    const addresses = [...this.view.brokers.values(), ...this.#options.bootstrap]
     let failure: unknown
-    for (const address of addresses) {
+    for (const address of this.#addresses()) {
       try {
         return await this.#connect(address)
       } catch (error) {
@@ -175,7 +179,7 @@ export class KafkaClient {
    * forward requests to the controller.
    */
   async toController(): Promise<BrokerConnection> {
-    if (this.view.brokers.size === 0) await this.refresh([])
+    if (!this.view.brokers.has(this.view.controllerId)) await this.refresh([])
     const controller = this.view.brokers.get(this.view.controllerId)
     return controller ? this.#connect(controller) : this.toAny()
   }
@@ -241,7 +245,8 @@ export class KafkaClient {
 
   retry<T>(attempt: () => Promise<T>): Promise<T> {
     return retrying(this.clock, this.timeoutMs, attempt, error => {
-      if (error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)) this.#doubt()
+      const mayBeCutOff = error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)
+      if (mayBeCutOff && !this.#options.route) this.refresh([]).catch(() => {})
     })
   }
 
@@ -261,16 +266,17 @@ export class KafkaClient {
     topics: readonly string[] | null,
     { allowCreate = false }: { allowCreate?: boolean } = {},
   ): Promise<KnownTopic[]> {
-    const answer = await this.ask(Metadata, {
+    const request = {
       topics: topics?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: allowCreate,
       includeServiceLogs: topics === null,
-    })
+    }
+    let answer = await this.ask(Metadata, request)
+    if (answer.controllerId < 0 && (await this.#preferAnotherBroker()))
+      answer = await this.ask(Metadata, request)
     requireSuccess(answer.errorCode)
-    const known = this.view.update(answer)
-    const isLeaderless = known.some(({ partitions }) => partitions.some(({ leader }) => leader < 0))
-    if (isLeaderless || answer.controllerId < 0) this.#doubt()
-    return known
+    if (answer.controllerId >= 0) this.#members = answer.brokers
+    return this.view.update(answer)
   }
 
   /**
@@ -351,17 +357,36 @@ export class KafkaClient {
     }
   }
 
+  /** Returns each address at which a broker may be. */
+  #addresses(): BrokerAddress[] {
+    const all = [...this.view.brokers.values(), ...this.#members, ...this.#options.bootstrap]
+    return [...Map.groupBy(all, formatAddress).values()].map(([first]) => first!)
+  }
+
   /**
-   * A broker that is cut off from the others still answers, but knows no leaders. So every few such answers,
-   * the client turns to the next broker. It connects in the background, because that one may be dead.
+   * A broker that is cut off from the others still answers, but knows no controller, leaders or coordinators.
+   * Looks for one that knows a controller, and returns whether `toAny` now has one.
    */
-  #doubt(): void {
-    if (++this.#doubts % DOUBTS_MAX > 0 || this.#options.route) return
-    const addresses = [...this.view.brokers.values(), ...this.#options.bootstrap]
-    this.#connect(addresses[(this.#doubts / DOUBTS_MAX) % addresses.length]!).then(
-      connection => (this.#preferred = connection),
-      () => {},
-    )
+  async #preferAnotherBroker(): Promise<boolean> {
+    if (this.#isProbing || this.#options.route) return false
+    this.#isProbing = true
+    const addresses = this.#addresses()
+    const probes = Array.from({ length: Math.min(addresses.length, PROBES_MAX) }, async () => {
+      const connection = await this.#connect(addresses[this.#probes++ % addresses.length]!)
+      const { controllerId } = await connection.request(Metadata, {
+        topics: [],
+        allowAutoTopicCreation: false,
+      })
+      if (controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
+      return connection
+    })
+    const found = Promise.any(probes)
+      .then(
+        connection => (this.#preferred = connection),
+        () => undefined,
+      )
+      .finally(() => (this.#isProbing = false))
+    return (await waitAtMost(this.clock, PROBE_MS, found, 'client-probe')) !== undefined
   }
 
   async #toCoordinator(subject: Coordinated): Promise<BrokerConnection> {

@@ -47,8 +47,9 @@ export async function sendToLeaders<Item extends TopicPartition, Response>(
   }
   return items.map(item => {
     const outcome = outcomes.get(item)
-    if (outcome instanceof ConnectionError) throw outcome
-    return outcome as LeaderOutcome<Response>
+    if (!(outcome instanceof ConnectionError)) return outcome as LeaderOutcome<Response>
+    client.view.forgetLeader(item.topic, item.partition)
+    throw outcome
   })
 }
 

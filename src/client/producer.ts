@@ -323,6 +323,8 @@ export class Producer {
         this.#options.delivered?.({ topic, partition, baseOffset, records: batch.records })
         return baseOffset
       } catch (error) {
+        // A leader that is silent uses up all the time, so the next batch must look for its successor.
+        if (error instanceof ConnectionError) this.#client.view.forgetLeader(topic, partition)
         if (!this.#mayTryAgain(error) || this.#isGone(batch) || !(await pauses.next())) throw error
         await this.#client.refresh([topic])
       }

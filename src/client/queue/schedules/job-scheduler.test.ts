@@ -8,7 +8,8 @@ import { Bottleneck } from '../../../base/memory/bottleneck.ts'
 import { DescribeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { decodeAssignment } from '../../consumer-protocol.ts'
 import { describeGroup } from '../../groups.ts'
-import { growTopics } from '../../topics.ts'
+import { createTopics, growTopics } from '../../topics.ts'
+import { schedulePartitionOf } from './schedule-topic.ts'
 
 const { play } = ScheduledQueue
 const SLOW = { bytesPerSecond: 100_000, delayMs: 1 }
@@ -291,6 +292,79 @@ test.each([1, 2, 3])('workers and queues leave broker %i when it is cut off from
     { brokers: 3 },
   ),
 )
+
+test.each([1, 2, 3])('a worker leaves broker %i when it is cut off, although it was given no other', lost =>
+  play(
+    async (fixture, queue) => {
+      const { cluster } = fixture
+      fixture.bootstrap = [lost]
+      await using _worker = await fixture.work()
+      for (const other of cluster.nodes)
+        if (other !== lost) cluster.simulation.network.cut(`broker-${lost}`, `broker-${other}`)
+      await cluster.pause(10_000)
+      await Promise.all([queue.add({ value: 'plain' }), queue.add({ value: 'delayed', delayMs: 0 })])
+      await cluster.until(() => new Set(fixture.values).size === 2, 40_000)
+    },
+    { brokers: 3 },
+  ),
+)
+
+test('a new client creates a topic although its first address is cut off from the others', () =>
+  play(
+    async fixture => {
+      for (const other of [2, 3]) fixture.cluster.simulation.network.cut('broker-1', `broker-${other}`)
+      await fixture.cluster.pause(10_000)
+      const client = fixture.connect('admin')
+      const topic = { name: 'new', partitions: 1, replicationFactor: 1, configs: new Map() }
+      expect((await createTopics(client, [topic]))[0]!.error).toBeUndefined()
+    },
+    { brokers: 3 },
+  ))
+
+test('a queue finds the successor of a leader that has gone silent', () =>
+  play(
+    async (fixture, queue) => {
+      await queue.add({ value: 'before' })
+      for (const other of ['broker-2', 'broker-3', 'producer'])
+        fixture.cluster.simulation.network.cut('broker-1', other)
+      await expect(queue.add({ value: 'unanswered' })).rejects.toThrow('no answer')
+      await queue.add({ value: 'after' })
+    },
+    { brokers: 3 },
+  ))
+
+test('a worker that has missed compacted tombstones does not continue a cancelled schedule', () =>
+  play(
+    async (fixture, queue) => {
+      const { cluster } = fixture
+      const job = { id: 'report', cron: '*/10 * * * *' }
+      const neighbours = numbers(50)
+        .map(String)
+        .filter(id => schedulePartitionOf(id) === schedulePartitionOf(job.id))
+      await cluster.pause(600_000 - ((fixture.now + 30_000) % 600_000))
+      await queue.add({ ...job, value: 'first' })
+      await queue.add({ id: neighbours[0]!, delayMs: 1e9 })
+      const eager = { 'delete.retention.ms': 1_000, 'segment.ms': 1_000, 'min.cleanable.dirty.ratio': 0 }
+      await configure(cluster.client, 'topic', 'jobs.schedules', eager)
+      await using _worker = await fixture.work()
+      await cluster.pause(8_000)
+      cluster.simulation.network.cut('worker', 'broker-1')
+      const other = await fixture.work('other')
+      await fixture.ran(1, 60_000)
+      await queue.cancel(job.id)
+      for (let segment = 0; segment < 12; segment++) {
+        await cluster.pause(10_000)
+        await queue.add({ id: neighbours[1]!, delayMs: 1e9 })
+      }
+      await other.close()
+      await queue.add({ ...job, value: 'second' })
+      cluster.simulation.network.heal()
+      await cluster.pause(60_000)
+      expect(fixture.values).toEqual(['first'])
+      await fixture.ran(2, 600_000)
+    },
+    { settings: { 'log.cleaner.backoff.ms': 1_000 } },
+  ))
 
 test('concurrent promotions succeed, and each job counts for one of them', () =>
   play(async (fixture, queue) => {
