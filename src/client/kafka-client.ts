@@ -94,7 +94,7 @@ export class KafkaClient {
   #members: readonly BrokerNode[] = []
   /** The connection for `toAny`, once another one has known no controller. */
   #preferred: BrokerConnection | undefined
-  #isProbing = false
+  #probing: Promise<BrokerConnection | undefined> | undefined
   #probes = 0
   /** That of the options, until a broker asks for another mechanism. */
   #login: ClientLogin | undefined
@@ -123,10 +123,13 @@ export class KafkaClient {
   /** Returns a connection to any broker. */
   async toAny(): Promise<BrokerConnection> {
     if (this.#preferred?.isOpen) return this.#preferred
-    for (const connecting of this.#connections.values()) {
-      const connection = await connecting.catch(() => undefined)
-      if (connection?.isOpen) return connection
-    }
+    // A connection that is still being opened may be one to a dead broker.
+    const known = Array.from(this.#connections.values(), async connecting => {
+      const connection = await connecting
+      return connection.isOpen ? connection : Promise.reject()
+    })
+    const open = known.length > 0 && (await Promise.any(known).catch(() => undefined))
+    if (open) return open
     let failure: unknown
     for (const address of this.#addresses()) {
       try {
@@ -272,7 +275,7 @@ export class KafkaClient {
       includeServiceLogs: topics === null,
     }
     let answer = await this.ask(Metadata, request)
-    if (answer.controllerId < 0 && (await this.#preferAnotherBroker()))
+    if (answer.controllerId < 0 && (await this.#preferAnotherBroker(answer.clusterId)))
       answer = await this.ask(Metadata, request)
     requireSuccess(answer.errorCode)
     if (answer.controllerId >= 0) this.#members = answer.brokers
@@ -365,28 +368,34 @@ export class KafkaClient {
 
   /**
    * A broker that is cut off from the others still answers, but knows no controller, leaders or coordinators.
-   * Looks for one that knows a controller, and returns whether `toAny` now has one.
+   * Looks for one of the same cluster that knows a controller, and returns whether `toAny` now has one.
    */
-  async #preferAnotherBroker(): Promise<boolean> {
-    if (this.#isProbing || this.#options.route) return false
-    this.#isProbing = true
-    const addresses = this.#addresses()
-    const probes = Array.from({ length: Math.min(addresses.length, PROBES_MAX) }, async () => {
-      const connection = await this.#connect(addresses[this.#probes++ % addresses.length]!)
-      const { controllerId } = await connection.request(Metadata, {
-        topics: [],
-        allowAutoTopicCreation: false,
-      })
-      if (controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
-      return connection
-    })
-    const found = Promise.any(probes)
-      .then(
+  async #preferAnotherBroker(clusterId: string | null): Promise<boolean> {
+    if (this.#options.route) return false
+    if (!this.#probing) {
+      const addresses = this.#addresses()
+      const probes = Array.from({ length: Math.min(addresses.length, PROBES_MAX) }, () =>
+        this.#probe(addresses[this.#probes++ % addresses.length]!, clusterId),
+      )
+      const found = Promise.any(probes).then(
         connection => (this.#preferred = connection),
         () => undefined,
       )
-      .finally(() => (this.#isProbing = false))
-    return (await waitAtMost(this.clock, PROBE_MS, found, 'client-probe')) !== undefined
+      this.#probing = waitAtMost(this.clock, PROBE_MS, found, 'client-probe').finally(
+        () => (this.#probing = undefined),
+      )
+    }
+    return (await this.#probing) !== undefined
+  }
+
+  /** Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. */
+  async #probe(address: BrokerAddress, clusterId: string | null): Promise<BrokerConnection> {
+    const connection = await this.#connect(address)
+    const answer = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
+    // `toAny` must not find this connection later.
+    if (answer.clusterId !== clusterId) connection.close()
+    if (!connection.isOpen || answer.controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
+    return connection
   }
 
   async #toCoordinator(subject: Coordinated): Promise<BrokerConnection> {

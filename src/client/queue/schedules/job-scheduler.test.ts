@@ -9,6 +9,7 @@ import { DescribeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { decodeAssignment } from '../../consumer-protocol.ts'
 import { describeGroup } from '../../groups.ts'
 import { createTopics, growTopics } from '../../topics.ts'
+import { startQueue } from '../job-queue.ts'
 import { schedulePartitionOf } from './schedule-topic.ts'
 
 const { play } = ScheduledQueue
@@ -317,6 +318,28 @@ test('a new client creates a topic although its first address is cut off from th
       const client = fixture.connect('admin')
       const topic = { name: 'new', partitions: 1, replicationFactor: 1, configs: new Map() }
       expect((await createTopics(client, [topic]))[0]!.error).toBeUndefined()
+    },
+    { brokers: 3 },
+  ))
+
+test('a silent address does not keep a queue from finding the majority after a long election', () =>
+  play(
+    async fixture => {
+      const { network } = fixture.cluster.simulation
+      const isolate = () => {
+        for (const other of ['broker-2', 'broker-3']) network.cut('broker-1', other)
+        network.cut('adder', 'broker-9')
+      }
+      fixture.host('broker-9')
+      fixture.bootstrap = [1, 2, 3, 9]
+      await using queue = await startQueue(fixture.connect('adder'), 'jobs')
+      isolate()
+      network.cut('broker-2', 'broker-3')
+      const added = queue.add({ value: 'a' })
+      await fixture.cluster.pause(4_000)
+      network.heal()
+      isolate()
+      await added
     },
     { brokers: 3 },
   ))
