@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../test/support/clients/command-line.ts'
-import { createBroker } from './index.ts'
+import { createBroker, createCluster } from './index.ts'
 import { type Job, openQueue, work } from './queue.ts'
 
 const group = { group: 'mailer', topics: ['mails'], from: 'start' } as const
@@ -129,6 +129,48 @@ test('workers get the jobs that are added between a full reset and their return'
   await mails.add({ value: 'scheduled', delayMs: 0 })
   await broker.produce('letters', { value: 'letter' })
   await expect.poll(() => values.toSorted(), { timeout: 20_000 }).toEqual(['letter', 'plain', 'scheduled'])
+})
+
+test('a worker restores its settings although the first attempts fail, and a topic disappears', {
+  tags: ['system'],
+}, async () => {
+  const topics = ['mails', 'letters']
+  await using broker = await createBroker({ topics, config: { 'group.share.heartbeat.interval.ms': 500 } })
+  const values: string[] = []
+  const options = { brokers: [broker.address], group: 'mailer', topics, timeoutMs: 1_000, onError() {} }
+  await using _worker = await work(options, job => values.push(String(job.value)))
+  await broker.reset()
+  const failing = broker.faults.error('IncrementalAlterConfigs', 'REQUEST_TIMED_OUT', { times: 7 })
+  await broker.produce('mails', { value: 'mail' })
+  await expect.poll(() => failing.hits).toBeGreaterThan(0)
+  await broker.deleteTopic('letters')
+  await expect.poll(() => values, { timeout: 20_000 }).toEqual(['mail'])
+  const { lines } = await runCommand(['config', 'get', 'group', 'mailer', '-b', broker.address])
+  expect(lines.join()).toContain('read_committed')
+})
+
+test('a worker starts although the broker stores a setting in another spelling', {
+  tags: ['system'],
+}, async () => {
+  await using broker = await createBroker()
+  const config = { 'share.delivery.count.limit': '07' }
+  await (await work({ brokers: [broker.address], ...group, config }, () => {})).close()
+})
+
+test('a queue does not move to another cluster while its own has no controller', {
+  tags: ['system'],
+}, async () => {
+  await using own = await createCluster({ topics: ['mails'] })
+  await using foreign = await createBroker({ topics: ['mails'] })
+  await using mails = await openQueue({
+    brokers: [...own.brokers, foreign.address],
+    topic: 'mails',
+    timeoutMs: 5_000,
+  })
+  own.cut(1)
+  own.cut(2)
+  for (const _ of [1, 2]) await expect(mails.add({ value: 'mail' })).rejects.toThrow()
+  expect(await foreign.records('mails')).toEqual([])
 })
 
 test('jobs without a key take turns among the partitions, whatever is added between them', async () => {

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
+import { configure } from '../../../test/workloads/topics.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { CreatePartitions } from '../../protocol/messages/create-partitions.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -311,6 +312,22 @@ test('in a group that forbids renewals, a job is aborted when about half of its 
     await cluster.pause(LOCK_MS / 2)
     expect(fixture.codes).toEqual(['lock-lost'])
   }))
+
+test('a topic that is created again keeps the changed settings, and does not wait for another topic', () =>
+  play(async (fixture, cluster) => {
+    const [group, limit] = [{ type: 'group', name: 'g' } as const, 'share.delivery.count.limit']
+    await (await fixture.work(() => {})).close()
+    await cluster.createTopic('other', [[3]])
+    await fixture.work(() => {}, { topics: ['jobs', 'other'], config: { [limit]: 3 } })
+    await configure(cluster.client, 'group', 'g', { [limit]: 9 })
+    await cluster.brokers.get(3)!.close()
+    await cluster.pause(20_000)
+    await cluster.deleteTopic('jobs')
+    await cluster.createTopic('jobs', [[1, 2]])
+    await fixture.add(['a'])
+    await fixture.confirm(1, 8_000)
+    expect(await describeConfigs(cluster.client, group, [limit])).toMatchObject([{ value: '9' }])
+  }, THREE_LEADERS))
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
   play(async (fixture, cluster) => {

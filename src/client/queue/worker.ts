@@ -12,14 +12,12 @@
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { describeConfigs } from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isTemporary } from '../retry.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
 import type { ShareAssignment } from '../share/share-member.ts'
-import { OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
+import { configureShareGroup, OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -83,7 +81,9 @@ export interface Worker extends AsyncDisposable {
   close(): Promise<void>
 }
 
-const ISOLATION = 'share.isolation.level'
+/** By default, a share group gets the jobs of aborted transactions, and would run scheduled ones twice. */
+const SKIP_ABORTED_JOBS = { 'share.isolation.level': 'read_committed' }
+const KEEP_CHOSEN = { keepsChosen: true }
 const JOB_TIMEOUT_MS = 300_000
 const CLOSE_TIMEOUT_MS = 30_000
 /** Suspects wait this long for a handler that has timed out. It may never end. */
@@ -161,11 +161,17 @@ class JobRunner implements Worker {
   }
 
   async start(): Promise<void> {
-    const { topics, concurrency = 1, schedules = true, onError } = this.#options
+    const { group, topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
       await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
       for (const topic of topics) this.#preparedTopicIds.add(this.#client.view.topicIdOf(topic))
-      await this.#skipAbortedJobs(topics)
+      // Only scheduled jobs make this failure an error.
+      const isolation = configureShareGroup(
+        this.#client,
+        { group, topics, config: SKIP_ABORTED_JOBS },
+        KEEP_CHOSEN,
+      )
+      this.#isolationError = await isolation.catch(error => error)
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -191,39 +197,18 @@ class JobRunner implements Worker {
   }
 
   /**
-   * By default, a share group also gets the jobs of aborted transactions, and so would run scheduled ones
-   * twice. Only scheduled jobs make a failure an error.
-   */
-  async #skipAbortedJobs(topics: readonly string[]): Promise<void> {
-    const setting = this.#setDefault(topics, ISOLATION, 'read_committed')
-    this.#isolationError = await setting.catch(error => error)
-  }
-
-  /** Changes a setting of the group, unless somebody has chosen a value for it. */
-  async #setDefault(topics: readonly string[], name: string, value: string): Promise<void> {
-    const { group } = this.#options
-    const read = () => describeConfigs(this.#client, { type: 'group', name: group }, [name])
-    const [setting] = await this.#client.retry(read).catch(() => [])
-    const config = { [name]: setting?.source === 'group' ? setting.value! : value }
-    await prepareShareGroup(this.#client, { group, topics, config, allowCreate: false })
-  }
-
-  /**
    * Runs before the first fetch from a topic that was created again. All its jobs were added while this
-   * worker ran, so none is to be skipped. After a reset, the group has also lost its settings.
+   * worker ran, so none is to be skipped. After a reset, the group has also lost its other settings.
    */
   async #prepareNewTopics(assignment: ShareAssignment): Promise<void> {
     if (assignment.every(({ topicId }) => this.#preparedTopicIds.has(topicId))) return
-    const known = await this.#client.refresh(this.#options.topics)
-    const topics = known.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(({ name }) => name)
-    await this.#skipAbortedJobs(topics)
-    try {
-      await prepareShareGroup(this.#client, { ...this.#options, topics, allowCreate: false })
-      if (!this.#options.from) await this.#setDefault(topics, OFFSET_RESET, 'earliest')
-    } catch (error) {
+    const { group, topics, from, onError } = this.#options
+    const config = { [OFFSET_RESET]: 'earliest', ...SKIP_ABORTED_JOBS, ...this.#options.config }
+    await this.#client.refresh(topics)
+    await configureShareGroup(this.#client, { group, topics, from, config }, KEEP_CHOSEN).catch(error => {
       if (isTemporary(error)) throw error
-      if (!this.#closing) this.#options.onError(error as Error)
-    }
+      if (!this.#closing) onError(error)
+    })
     for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
   }
 
