@@ -3,6 +3,7 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -147,6 +148,23 @@ test('sends the records read so far when Ctrl-C ends produce', async () => {
   })
   expect(code).toBe(0)
   expect(lines.join('')).toMatch(/^0,1,$/)
+})
+
+test('produce ends at a refused record, although its input stays open', async () => {
+  const { cli } = await start()
+  async function* stream() {
+    yield Buffer.from(`${'x'.repeat(2 << 20)}\n`)
+    await new Promise(() => {})
+  }
+  expect(await cli('produce t', { input: stream() })).toMatchObject({ code: 1 })
+})
+
+test('produce closes its input at a record that it cannot parse', async () => {
+  const { cli } = await start()
+  const input = new Readable({ read() {} })
+  input.push('first:a\n')
+  expect(await cli('produce t -f %p:%v\\n', { input })).toMatchObject({ code: 1 })
+  await expect.poll(() => input.destroyed).toBe(true)
 })
 
 test('continues at the committed offsets of a group; moves, describes and deletes groups', async () => {

@@ -107,9 +107,12 @@ async function produce(
       json: options.json ?? false,
       format: outputFormat,
     })
+    const source = new Interruptible(chunksFrom(files, terminal), terminal)
     const producer = new Producer(client, {
       ...settings,
       delivered: batch => shown.add(batch),
+      // The next line of the input may never come.
+      failed: () => source.interrupt(),
     })
     const send = async (records: Iterable<InputRecord>) => {
       for (const record of records) {
@@ -120,7 +123,6 @@ async function produce(
     }
     const isTyped = terminal.isTyped && (files.length === 0 || files.includes('@-'))
     if (isTyped) terminal.note(`type records for ${topic}, one per line; Ctrl-D ends the input`)
-    const source = new Interruptible(chunksFrom(files, terminal), terminal)
     const progress = new ProgressLine(terminal, client.clock)
     const step = { name: 'sending', done: 0, total: await inputBytes(files, terminal), amountText: bytesText }
     const finish = async () => {

@@ -8,6 +8,7 @@ import type { Terminal } from '../terminal.ts'
 export class Interruptible {
   readonly #chunks: AsyncIterable<Buffer>
   readonly #terminal: Terminal
+  readonly #interrupted = Promise.withResolvers<undefined>()
   #isInterrupted = false
 
   constructor(chunks: AsyncIterable<Buffer>, terminal: Terminal) {
@@ -19,17 +20,19 @@ export class Interruptible {
     return this.#isInterrupted
   }
 
+  /** Ends the input, as Ctrl-C does. */
+  interrupt(): void {
+    this.#isInterrupted = true
+    this.#interrupted.resolve(undefined)
+  }
+
   async *chunks(): AsyncGenerator<Buffer> {
     const iterator = this.#chunks[Symbol.asyncIterator]()
-    const { promise: interrupted, resolve } = Promise.withResolvers<undefined>()
-    const stopListening = this.#terminal.onInterrupt(() => {
-      this.#isInterrupted = true
-      resolve(undefined)
-    })
+    const stopListening = this.#terminal.onInterrupt(() => this.interrupt())
     try {
       for (;;) {
         const coming = iterator.next()
-        const next = await Promise.race([coming, interrupted])
+        const next = await Promise.race([coming, this.#interrupted.promise])
         if (next === undefined) {
           // Closing the input makes the pending read fail. This error is ignored, because the result is no
           // longer needed.
@@ -42,6 +45,8 @@ export class Interruptible {
       }
     } finally {
       stopListening()
+      // An open input would keep the process alive after the reader has failed.
+      iterator.return?.().catch(() => {})
     }
   }
 }
