@@ -92,7 +92,12 @@ test.each([[['mails']], [[]]])('a queue survives a reset of a broker with the to
 })
 
 test('a worker goes on after a full reset, with its from and its config', { tags: ['system'] }, async () => {
-  await using broker = await createBroker({ config: { 'group.share.heartbeat.interval.ms': 500 } })
+  // Each reset gives the group these values again.
+  const declared = { 'share.auto.offset.reset': 'latest', 'share.delivery.count.limit': 5 }
+  await using broker = await createBroker({
+    apply: { groups: { mailer: { config: declared } } },
+    config: { 'group.share.heartbeat.interval.ms': 500 },
+  })
   const brokers = [broker.address]
   await using mails = await openQueue({ brokers, topic: 'mails' })
   const attempts: number[] = []
@@ -171,6 +176,14 @@ test('a queue does not move to another cluster while its own has no controller',
   own.cut(2)
   for (const _ of [1, 2]) await expect(mails.add({ value: 'mail' })).rejects.toThrow()
   expect(await foreign.records('mails')).toEqual([])
+})
+
+test('options that equal the defaults of the broker count as chosen', async () => {
+  await using broker = await createBroker()
+  const config = { 'share.isolation.level': 'read_uncommitted' }
+  await using _worker = await work({ brokers: [broker.address], ...group, from: 'end', config }, () => {})
+  const { lines } = await runCommand(['config', 'get', 'group', 'mailer', '-b', broker.address])
+  expect(lines.join('\n')).toMatch(/reset +latest +group.*level +read_uncommitted +group/s)
 })
 
 test('jobs without a key take turns among the partitions, whatever is added between them', async () => {
@@ -353,6 +366,7 @@ test('from needs the right to alter the group only if it changes the setting', a
   } as const
   await admin('acl create --allow-principal User:app --operation describe --topic mails')
   await expect(work(options, () => {})).rejects.toThrow(/share.auto.offset.reset=earliest .* ALTER_CONFIGS/)
+  await expect(work({ ...options, from: 'end' }, () => {})).rejects.toThrow('access to mails is denied')
   await admin('config set group mailer share.auto.offset.reset=earliest')
   await expect(work(options, () => {})).rejects.toThrow('mails-0: access to mails is denied')
   await admin('acl create --allow-principal User:app --operation read --topic mails')

@@ -184,7 +184,12 @@ export class KafkaClient {
   async toController(): Promise<BrokerConnection> {
     if (!this.view.brokers.has(this.view.controllerId)) await this.refresh([])
     const controller = this.view.brokers.get(this.view.controllerId)
-    return controller ? this.#connect(controller) : this.toAny()
+    if (!controller) return this.toAny()
+    return this.#connect(controller).catch(error => {
+      // The next attempt asks for its successor.
+      this.view.controllerId = -1
+      throw error
+    })
   }
 
   ask<Request extends Fields, Response extends Fields>(

@@ -13,6 +13,7 @@ import { describeConfigs } from '../admin/configs.ts'
 import { describeGroup } from '../groups.ts'
 import { KafkaClient } from '../kafka-client.ts'
 import { fetchShareOffsets } from '../share/share-offsets.ts'
+import { configureShareGroup } from '../share/share-start.ts'
 import { type Job, JobError } from './job.ts'
 import { startQueue } from './job-queue.ts'
 import { type Handler, startWorker, type WorkerOptions } from './worker.ts'
@@ -327,6 +328,14 @@ test('a topic that is created again keeps the changed settings, and does not wai
     await fixture.add(['a'])
     await fixture.confirm(1, 8_000)
     expect(await describeConfigs(cluster.client, group, [limit])).toMatchObject([{ value: '9' }])
+  }, THREE_LEADERS))
+
+test('a client changes the settings of a group after the controller that it knows has died', () =>
+  play(async (fixture, cluster) => {
+    const client = fixture.connect('worker')
+    await client.refresh([])
+    await cluster.brokers.get(client.view.controllerId)!.close()
+    await configureShareGroup(client, { group: 'g', topics: [], from: 'start' })
   }, THREE_LEADERS))
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>

@@ -81,9 +81,7 @@ export interface Worker extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** By default, a share group gets the jobs of aborted transactions, and would run scheduled ones twice. */
-const SKIP_ABORTED_JOBS = { 'share.isolation.level': 'read_committed' }
-const KEEP_CHOSEN = { keepsChosen: true }
+const ISOLATION = 'share.isolation.level'
 const JOB_TIMEOUT_MS = 300_000
 const CLOSE_TIMEOUT_MS = 30_000
 /** Suspects wait this long for a handler that has timed out. It may never end. */
@@ -133,6 +131,8 @@ class JobRunner implements Worker {
   readonly #overdue = new Map<ShareDelivery, Timer>()
   /** The ids of the topics for which the group's settings were checked. */
   readonly #preparedTopicIds = new Set<string>()
+  /** The number of times that the member had rejoined by then. */
+  #preparedRejoins = 0
   #scheduler: JobScheduler | undefined
   #isolationError: Error | undefined
   #timeout: Timer | undefined
@@ -154,24 +154,18 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
-      preparing: assignment => this.#prepareNewTopics(assignment),
+      preparing: (assignment, rejoins) => this.#prepareNewTopics(assignment, rejoins),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
   }
 
   async start(): Promise<void> {
-    const { group, topics, concurrency = 1, schedules = true, onError } = this.#options
+    const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
       await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
       for (const topic of topics) this.#preparedTopicIds.add(this.#client.view.topicIdOf(topic))
-      // Only scheduled jobs make this failure an error.
-      const isolation = configureShareGroup(
-        this.#client,
-        { group, topics, config: SKIP_ABORTED_JOBS },
-        KEEP_CHOSEN,
-      )
-      this.#isolationError = await isolation.catch(error => error)
+      await this.#skipAbortedJobs()
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -197,19 +191,40 @@ class JobRunner implements Worker {
   }
 
   /**
-   * Runs before the first fetch from a topic that was created again. All its jobs were added while this
-   * worker ran, so none is to be skipped. After a reset, the group has also lost its other settings.
+   * By default, a share group also gets the jobs of aborted transactions, and so would run scheduled ones
+   * twice. Only scheduled jobs make a refusal an error.
    */
-  async #prepareNewTopics(assignment: ShareAssignment): Promise<void> {
+  async #skipAbortedJobs(): Promise<void> {
+    this.#isolationError = await refusalOf(this.#setDefault(ISOLATION, 'read_committed'))
+  }
+
+  #setDefault(name: string, value: string): Promise<void> {
+    const { group, topics } = this.#options
+    return configureShareGroup(
+      this.#client,
+      { group, topics, config: { [name]: value } },
+      { keepsChosen: true },
+    )
+  }
+
+  /**
+   * Runs before the first fetch from a topic that was created again. All its jobs were added while this
+   * worker ran, so none is to be skipped. After a reset, which also ends the membership, the options count as
+   * they do at the start. Otherwise an operator's later values stay.
+   */
+  async #prepareNewTopics(assignment: ShareAssignment, rejoins: number): Promise<void> {
     if (assignment.every(({ topicId }) => this.#preparedTopicIds.has(topicId))) return
-    const { group, topics, from, onError } = this.#options
-    const config = { [OFFSET_RESET]: 'earliest', ...SKIP_ABORTED_JOBS, ...this.#options.config }
+    const { topics, from, onError } = this.#options
     await this.#client.refresh(topics)
-    await configureShareGroup(this.#client, { group, topics, from, config }, KEEP_CHOSEN).catch(error => {
-      if (isTemporary(error)) throw error
-      if (!this.#closing) onError(error)
-    })
+    const keepsChosen = rejoins === this.#preparedRejoins
+    const refusals = [
+      await refusalOf(configureShareGroup(this.#client, this.#options, { keepsChosen })),
+      from ? undefined : await refusalOf(this.#setDefault(OFFSET_RESET, 'earliest')),
+    ]
+    await this.#skipAbortedJobs()
+    for (const refusal of refusals) if (refusal && !this.#closing) onError(refusal)
     for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
+    this.#preparedRejoins = rejoins
   }
 
   async #close(): Promise<void> {
@@ -315,4 +330,12 @@ class JobRunner implements Worker {
       'job-timeout',
     )
   }
+}
+
+/** Returns the error with which a broker refuses a change. Rejects if another attempt may succeed. */
+function refusalOf(change: Promise<void>): Promise<Error | undefined> {
+  return change.then(
+    () => undefined,
+    error => (isTemporary(error) ? Promise.reject(error) : error),
+  )
 }

@@ -20,8 +20,11 @@ export interface ShareMemberOptions {
   readonly topics: readonly string[]
   /** Called with the first assignment, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
-  /** Called before `assigned`, which waits for it. If it rejects, the next heartbeat calls it again. */
-  preparing?: ((assignment: ShareAssignment) => Promise<void>) | undefined
+  /**
+   * Called before `assigned`, which waits for it. If it rejects, the next heartbeat calls it again. `rejoins`
+   * counts how often the coordinator has forgotten the member.
+   */
+  preparing?: ((assignment: ShareAssignment, rejoins: number) => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }
@@ -38,6 +41,7 @@ export class ShareMember {
   #epoch = JOIN_EPOCH
   /** The last assignment, as JSON. */
   #assignment = ''
+  #rejoins = 0
   #intervalMs = 0
   #eagerBeats = 0
   #timer: Timer | undefined
@@ -72,7 +76,7 @@ export class ShareMember {
     this.#intervalMs = answer.heartbeatIntervalMs
     const assignment = answer.assignment?.topicPartitions
     if (!assignment || JSON.stringify(assignment) === this.#assignment) return
-    if (!this.#isLeaving) await this.#options.preparing?.(assignment)
+    if (!this.#isLeaving) await this.#options.preparing?.(assignment, this.#rejoins)
     this.#assignment = JSON.stringify(assignment)
     this.#options.assigned(assignment)
   }
@@ -85,8 +89,10 @@ export class ShareMember {
     const beat = () => {
       this.#beating = this.#beat()
         .catch(error => {
-          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) this.#epoch = JOIN_EPOCH
-          else if (!this.#isLeaving) this.#options.failed(error)
+          if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
+            this.#epoch = JOIN_EPOCH
+            this.#rejoins++
+          } else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())
     }

@@ -2,13 +2,13 @@
  * Prepares a share group for a new member: its topics exist, and it has the settings that the member wants.
  *
  * A share group begins where its setting `share.auto.offset.reset` says. No request of a member can override
- * that, so the client changes the setting. It changes only values that differ: a member that may read the
- * group's settings then needs no right to alter them.
+ * that, so the client changes the setting. If the group has the values already, a member that may read its
+ * settings needs no right to alter them.
  */
 import { waitAtMost } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
-import { type AdminConfigChange, alterConfigs, describeConfigs } from '../admin/configs.ts'
+import { type AdminConfigChange, alterConfigs, type ConfigValue, describeConfigs } from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isTemporary } from '../retry.ts'
 
@@ -26,7 +26,7 @@ export interface ShareStart {
   readonly allowCreate: boolean
 }
 
-/** The time in which a healthy leader learns of a change, and answers. */
+/** The wait for each answer of a leader, if this member has changed nothing. */
 const LEADER_CHECK_MS = 1_000
 
 export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<void> {
@@ -56,35 +56,34 @@ export async function configureShareGroup(
   const read = (nodeId?: number) => describeConfigs(client, { type: 'group', name: group }, names, nodeId)
   // A member that may not read the settings tries to change them, and so learns which right it lacks.
   const present = await client.retry(read).catch(error => (isTemporary(error) ? Promise.reject(error) : []))
+  const chosen = present.filter(({ source }) => source === 'group')
   const wanted = given.map(([name, value]): AdminConfigChange => {
-    const chosen = keepsChosen ? present.find(one => one.name === name && one.source === 'group') : undefined
-    return { operation: 'set', name, value: chosen?.value ?? String(value) }
+    const kept = keepsChosen ? chosen.find(one => one.name === name) : undefined
+    return { operation: 'set', name, value: kept?.value ?? String(value) }
   })
-  const changes = missingIn(present, wanted)
-  if (changes.length > 0) await client.retry(() => alter(client, group, changes))
+  // A value that equals the broker's default is stored too, if the member may, so that it counts as chosen.
+  const changes = missingIn(chosen, wanted)
+  if (changes.length > 0)
+    await client
+      .retry(() => alter(client, group, changes))
+      .catch(error => {
+        if (isTemporary(error) || missingIn(present, wanted).length > 0) throw error
+      })
 
   // A leader that has not heard of the changes yet would begin at the wrong place, or skip a dead letter.
   // Another member may have made them a moment ago. A leader that does not tell is down, or denies access.
-  const changedMs = client.clock.mono()
   const limitMs = changes.length > 0 ? client.timeoutMs : LEADER_CHECK_MS
-  const ask = (nodeId: number) =>
-    waitAtMost(client.clock, limitMs, read(nodeId), 'share-settings').catch(() => {})
   const isBehind = async (leader: number) => {
-    const shown = await ask(leader)
-    const missing = shown ? missingIn(shown, wanted) : []
-    if (missing.length === 0 || client.clock.mono() < changedMs + LEADER_CHECK_MS) return missing.length > 0
-    // The broker may have stored another spelling, or another member may have changed the value since.
-    const latest = (await ask(client.view.controllerId))?.filter(({ source }) => source === 'group') ?? []
-    const isLatest = (name: string) => latest.some(one => one.name === name && isIn(shown!, one))
-    return !missing.every(({ name }) => isLatest(name))
+    const shown = await waitAtMost(client.clock, limitMs, read(leader), 'share-settings').catch(() => {})
+    return shown !== undefined && missingIn(shown, wanted).length > 0
   }
   const partitions = topics.flatMap(topic => client.view.topics.get(topic)?.partitions ?? [])
   const leaders = new Set(partitions.map(({ leader }) => leader).filter(leader => leader >= 0))
   await Promise.all(
     Array.from(leaders, async leader => {
+      const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member has set other values`
       for (const pauses = client.pauses(); await isBehind(leader); )
-        if (!(await pauses.next()))
-          throw new KafkaError('REQUEST_TIMED_OUT', `broker ${leader} does not show ${textOf(wanted)} yet`)
+        if (!(await pauses.next())) throw new KafkaError('REQUEST_TIMED_OUT', text)
     }),
   )
 }
@@ -116,14 +115,22 @@ async function alter(
   throw new KafkaError(error.error, `cannot set ${textOf(changes)} for the group ${group}: ${reason}`)
 }
 
-type Setting = { readonly name: string; readonly value?: string | null }
-
-function isIn(settings: readonly Setting[], { name, value }: Setting): boolean {
-  return settings.some(one => one.name === name && one.value === value)
+function missingIn(
+  settings: readonly ConfigValue[],
+  wanted: readonly AdminConfigChange[],
+): AdminConfigChange[] {
+  return wanted.filter(
+    ({ name, value }) =>
+      !settings.some(one => one.name === name && canonical(one.value) === canonical(value)),
+  )
 }
 
-function missingIn(settings: readonly Setting[], wanted: readonly AdminConfigChange[]): AdminConfigChange[] {
-  return wanted.filter(change => !isIn(settings, change))
+/** Brokers show `TRUE` as `true`, and `07` as `7`. */
+function canonical(value: string | null | undefined): string | undefined {
+  return value
+    ?.trim()
+    .replace(/^(true|false)$/i, word => word.toLowerCase())
+    .replace(/^\+?0*(\d+)$/, '$1')
 }
 
 function textOf(changes: readonly AdminConfigChange[]): string {
