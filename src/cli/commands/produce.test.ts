@@ -1,6 +1,8 @@
 /**
  * @module-tag system
  */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { Readable } from 'node:stream'
@@ -159,12 +161,27 @@ test('produce ends at a refused record, although its input stays open', async ()
   expect(await cli('produce t', { input: stream() })).toMatchObject({ code: 1 })
 })
 
-test('produce closes its input at a record that it cannot parse', async () => {
+test('produce stores the records before one that it cannot parse, and closes its input', async () => {
   const { cli } = await start()
   const input = new Readable({ read() {} })
-  input.push('first:a\n')
+  input.push('0:a\nfirst:b\n')
   expect(await cli('produce t -f %p:%v\\n', { input })).toMatchObject({ code: 1 })
   await expect.poll(() => input.destroyed).toBe(true)
+  expect((await cli('consume t -e')).lines).toEqual(['a'])
+})
+
+test('produce sends all its input after the reader of its output has gone', async () => {
+  const { broker, cli } = await start()
+  const args = ['bin/loggerhead.js', 'produce', 't', '-o', '%o\n', '-b', `127.0.0.1:${broker.port}`]
+  const child = spawn(process.execPath, args)
+  child.stdin.on('error', () => {}).write('one\n')
+  await once(child.stdout, 'data')
+  child.stdout.destroy()
+  child.stdin.write('two\n')
+  await expect.poll(async () => (await cli('consume t -e')).lines).toHaveLength(2)
+  child.stdin.end('three\n')
+  expect(child.exitCode ?? (await once(child, 'exit'))[0]).toBe(0)
+  expect((await cli('consume t -e')).lines).toEqual(['one', 'two', 'three'])
 })
 
 test('continues at the committed offsets of a group; moves, describes and deletes groups', async () => {

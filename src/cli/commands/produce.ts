@@ -139,8 +139,9 @@ async function produce(
       }
       if (!source.isInterrupted) await send(input.finish())
     } catch (error) {
-      // The user can then go on at the record that the message names.
-      if (error instanceof SchemaMismatchError) await finish()
+      // All records before a mistake in the input are stored, so the user can go on at that place.
+      await producer.flush()
+      if (shown.count > 0 || error instanceof SchemaMismatchError) await finish()
       throw error
     }
     await finish()

@@ -46,6 +46,11 @@ export class SentRecords {
     if (lines.length > 0) this.#slow = this.#terminal.write(Buffer.concat(lines))
   }
 
+  /** The number of records that are stored. */
+  get count(): number {
+    return this.#count
+  }
+
   /** Waits until a slow reader has taken the output. */
   async settle(): Promise<void> {
     await this.#slow
