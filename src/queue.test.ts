@@ -178,12 +178,16 @@ test('a queue does not move to another cluster while its own has no controller',
   expect(await foreign.records('mails')).toEqual([])
 })
 
-test('options that equal the defaults of the broker count as chosen', async () => {
+test('a start and an isolation level that equal the defaults count as chosen, and nothing else is stored', async () => {
   await using broker = await createBroker()
-  const config = { 'share.isolation.level': 'read_uncommitted' }
+  const config = {
+    'share.isolation.level': 'read_uncommitted',
+    'errors.deadletterqueue.copy.record.enable': false,
+  }
   await using _worker = await work({ brokers: [broker.address], ...group, from: 'end', config }, () => {})
   const { lines } = await runCommand(['config', 'get', 'group', 'mailer', '-b', broker.address])
   expect(lines.join('\n')).toMatch(/reset +latest +group.*level +read_uncommitted +group/s)
+  expect(lines.join()).not.toContain('deadletterqueue')
 })
 
 test('jobs without a key take turns among the partitions, whatever is added between them', async () => {

@@ -43,9 +43,9 @@ class Scene {
     return this.errors.map(error => (error instanceof JobError ? error.code : error.message))
   }
 
-  connect(name: string): KafkaClient {
+  connect(name: string, nodes: readonly number[] = this.cluster.nodes): KafkaClient {
     this.hosts.set(name, new SimulatedHost(this.cluster.simulation, name))
-    const bootstrap = this.cluster.nodes.map(nodeId => ({ host: `broker-${nodeId}`, port: 9092 }))
+    const bootstrap = nodes.map(nodeId => ({ host: `broker-${nodeId}`, port: 9092 }))
     return new KafkaClient({ bootstrap, world: this.hosts.get(name)!.boot() })
   }
 
@@ -320,6 +320,11 @@ test('a topic that is created again keeps the changed settings, and does not wai
     await (await fixture.work(() => {})).close()
     await cluster.createTopic('other', [[3]])
     await fixture.work(() => {}, { topics: ['jobs', 'other'], config: { [limit]: 3 } })
+    // Its session expires once, as after a reset.
+    for (const nodeId of cluster.nodes) cluster.simulation.network.cut('worker', `broker-${nodeId}`)
+    await cluster.pause(60_000)
+    cluster.simulation.network.heal()
+    await cluster.pause(20_000)
     await configure(cluster.client, 'group', 'g', { [limit]: 9 })
     await cluster.brokers.get(3)!.close()
     await cluster.pause(20_000)
@@ -330,13 +335,21 @@ test('a topic that is created again keeps the changed settings, and does not wai
     expect(await describeConfigs(cluster.client, group, [limit])).toMatchObject([{ value: '9' }])
   }, THREE_LEADERS))
 
-test('a client changes the settings of a group after the controller that it knows has died', () =>
-  play(async (fixture, cluster) => {
-    const client = fixture.connect('worker')
-    await client.refresh([])
-    await cluster.brokers.get(client.view.controllerId)!.close()
-    await configureShareGroup(client, { group: 'g', topics: [], from: 'start' })
-  }, THREE_LEADERS))
+test.each(['died', 'gone silent'])(
+  'a client changes the settings of a group after its controller has %s',
+  how =>
+    play(async (fixture, cluster) => {
+      const { controllerId } = cluster.brokers.get(1)!.context.cluster
+      const others = cluster.nodes.filter(nodeId => nodeId !== controllerId)
+      const client = fixture.connect('worker', others)
+      await client.refresh([])
+      if (how === 'died') await cluster.brokers.get(controllerId)!.close()
+      else
+        for (const host of ['worker', ...others.map(nodeId => `broker-${nodeId}`)])
+          cluster.simulation.network.cut(host, `broker-${controllerId}`)
+      await configureShareGroup(client, { group: 'g', topics: [], from: 'start' })
+    }, THREE_LEADERS),
+)
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
   play(async (fixture, cluster) => {

@@ -17,7 +17,7 @@ import { isTemporary } from '../retry.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
 import type { ShareAssignment } from '../share/share-member.ts'
-import { configureShareGroup, OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
+import { configureShareGroup, ISOLATION, OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -81,7 +81,6 @@ export interface Worker extends AsyncDisposable {
   close(): Promise<void>
 }
 
-const ISOLATION = 'share.isolation.level'
 const JOB_TIMEOUT_MS = 300_000
 const CLOSE_TIMEOUT_MS = 30_000
 /** Suspects wait this long for a handler that has timed out. It may never end. */
@@ -165,7 +164,8 @@ class JobRunner implements Worker {
     try {
       await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
       for (const topic of topics) this.#preparedTopicIds.add(this.#client.view.topicIdOf(topic))
-      await this.#skipAbortedJobs()
+      // A worker can run jobs although it does not reach the controller.
+      await this.#skipAbortedJobs().catch(error => (this.#isolationError = error))
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -213,18 +213,22 @@ class JobRunner implements Worker {
    * they do at the start. Otherwise an operator's later values stay.
    */
   async #prepareNewTopics(assignment: ShareAssignment, rejoins: number): Promise<void> {
-    if (assignment.every(({ topicId }) => this.#preparedTopicIds.has(topicId))) return
+    if (assignment.length === 0) return
+    if (assignment.some(({ topicId }) => !this.#preparedTopicIds.has(topicId)))
+      await this.#restoreSettings({ keepsChosen: rejoins === this.#preparedRejoins })
+    for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
+    this.#preparedRejoins = rejoins
+  }
+
+  async #restoreSettings(how: { keepsChosen: boolean }): Promise<void> {
     const { topics, from, onError } = this.#options
     await this.#client.refresh(topics)
-    const keepsChosen = rejoins === this.#preparedRejoins
     const refusals = [
-      await refusalOf(configureShareGroup(this.#client, this.#options, { keepsChosen })),
+      await refusalOf(configureShareGroup(this.#client, this.#options, how)),
       from ? undefined : await refusalOf(this.#setDefault(OFFSET_RESET, 'earliest')),
     ]
     await this.#skipAbortedJobs()
     for (const refusal of refusals) if (refusal && !this.#closing) onError(refusal)
-    for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
-    this.#preparedRejoins = rejoins
   }
 
   async #close(): Promise<void> {

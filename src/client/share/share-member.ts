@@ -18,7 +18,7 @@ export interface ShareMemberOptions {
   readonly group: string
   readonly memberId: string
   readonly topics: readonly string[]
-  /** Called with the first assignment, and with each one that differs from the last. */
+  /** Called with the first assignment after each join, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
   /**
    * Called before `assigned`, which waits for it. If it rejects, the next heartbeat calls it again. `rejoins`
@@ -91,6 +91,7 @@ export class ShareMember {
         .catch(error => {
           if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
             this.#epoch = JOIN_EPOCH
+            this.#assignment = ''
             this.#rejoins++
           } else if (!this.#isLeaving) this.#options.failed(error)
         })

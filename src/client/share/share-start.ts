@@ -9,10 +9,12 @@ import { waitAtMost } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import { type AdminConfigChange, alterConfigs, type ConfigValue, describeConfigs } from '../admin/configs.ts'
+import { ConnectionError } from '../connection-error.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isTemporary } from '../retry.ts'
 
 export const OFFSET_RESET = 'share.auto.offset.reset'
+export const ISOLATION = 'share.isolation.level'
 const resets = { start: 'earliest', end: 'latest' } as const
 
 export interface ShareStart {
@@ -54,15 +56,21 @@ export async function configureShareGroup(
   if (given.length === 0) return
   const names = given.map(([name]) => name)
   const read = (nodeId?: number) => describeConfigs(client, { type: 'group', name: group }, names, nodeId)
-  // A member that may not read the settings tries to change them, and so learns which right it lacks.
-  const present = await client.retry(read).catch(error => (isTemporary(error) ? Promise.reject(error) : []))
+  const present = await client
+    .retry(read)
+    // A silent controller uses up the whole timeout. The client then asks for its successor.
+    .catch(error => (error instanceof ConnectionError ? client.retry(read) : Promise.reject(error)))
+    // A member that may not read the settings tries to change them, and so learns which right it lacks.
+    .catch(error => (isTemporary(error) ? Promise.reject(error) : []))
   const chosen = present.filter(({ source }) => source === 'group')
   const wanted = given.map(([name, value]): AdminConfigChange => {
     const kept = keepsChosen ? chosen.find(one => one.name === name) : undefined
     return { operation: 'set', name, value: kept?.value ?? String(value) }
   })
-  // A value that equals the broker's default is stored too, if the member may, so that it counts as chosen.
-  const changes = missingIn(chosen, wanted)
+  // Members have defaults of their own for two settings. So if the member may, it stores these even if the
+  // broker's default is equal: they then count as chosen.
+  const settled = present.filter(one => chosen.includes(one) || ![OFFSET_RESET, ISOLATION].includes(one.name))
+  const changes = missingIn(settled, wanted)
   if (changes.length > 0)
     await client
       .retry(() => alter(client, group, changes))
