@@ -231,4 +231,14 @@ describe('in a group,', () => {
     for (const answer of answers) group.ask()(answer)
     expect(broken()).toEqual(promises)
   })
+
+  test.each([
+    [5, []],
+    [6, ['commits']],
+  ])('a commit of 5 may be shown as the end of a gap from %i only if it lies in it', (start, promises) => {
+    const { group, broken } = setUp()
+    group.commit(at(5))()
+    group.ask()(at(100), [[{ start, end: 100 }]])
+    expect(broken()).toEqual(promises)
+  })
 })

@@ -22,6 +22,7 @@ import type { RestoreCheck, WorkloadEnvironment } from '../environment.ts'
 import type { RecordChecker } from './checker.ts'
 import { CheckedConsumer } from './consumer.ts'
 import type { GroupChecker } from './group-checker.ts'
+import { restoredGroupCheck } from './restored-group.ts'
 
 export interface ClassicGroupOptions {
   readonly group: string
@@ -114,8 +115,7 @@ export class ClassicGroup {
   }
 
   atBackup(): RestoreCheck {
-    const checkAnswer = this.checker.ask()
-    return async () => this.#fetch(await this.#environment.connect('restored group'), checkAnswer)
+    return restoredGroupCheck(this.#environment, this.#options.group, this.checker)
   }
 
   async #live(name: string): Promise<void> {
@@ -203,7 +203,8 @@ export class ClassicGroup {
     return true
   }
 
-  async #fetch(client: KafkaClient, checkAnswer = this.checker.ask()): Promise<PartitionOffset[]> {
+  async #fetch(client: KafkaClient): Promise<PartitionOffset[]> {
+    const checkAnswer = this.checker.ask()
     const found = await fetchCommitted(client, this.#options.group)
     checkAnswer(found)
     return found

@@ -4,6 +4,7 @@
  */
 import type { Committer, PartitionOffset } from '../../../src/client/group-offsets.ts'
 import { type TopicPartition, topicPartitionKey } from '../../../src/client/topic-partition.ts'
+import { type OffsetGap, pastGap } from '../../../src/protocol/offset-gaps.ts'
 import type { ReportViolation } from './promises.ts'
 
 /** When a member got a partition, sent a commit for it, and learned that the commit was accepted. */
@@ -76,16 +77,19 @@ export class GroupChecker {
     }
   }
 
-  /** Notes that a client asks for all committed offsets. Returns a function that checks the answer. */
-  ask(): (found: readonly PartitionOffset[]) => void {
+  /**
+   * Notes that a client asks for all committed offsets. Returns a function that checks the answer. `gaps` has
+   * those of each found partition: an offset in a gap is shown as its end (decision 0107).
+   */
+  ask(): (found: readonly PartitionOffset[], gaps?: readonly (readonly OffsetGap[])[]) => void {
     const confirmed = new Map(this.#confirmed)
-    return found => {
+    return (found, gaps = []) => {
       const offsets = new Map(found.map(place => [topicPartitionKey(place), place.offset]))
       for (const [key, least] of confirmed)
         if ((offsets.get(key) ?? -1) < least)
           this.report('commits', `the offset of ${key} is ${offsets.get(key) ?? 'missing'}, and was ${least}`)
-      for (const [key, offset] of offsets)
-        if (offset > (this.#sent.get(key) ?? -1))
+      for (const [index, [key, offset]] of [...offsets].entries())
+        if (offset > pastGap(gaps[index] ?? [], this.#sent.get(key) ?? -1))
           this.report('commits', `nobody has committed ${offset} in ${key}`)
       raise(this.#confirmed, found)
     }

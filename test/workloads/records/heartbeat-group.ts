@@ -15,6 +15,7 @@ import { StreamsGroupHeartbeat } from '../../../src/protocol/messages/streams-gr
 import type { RestoreCheck, WorkloadEnvironment } from '../environment.ts'
 import type { RecordChecker } from './checker.ts'
 import type { GroupChecker } from './group-checker.ts'
+import { restoredGroupCheck } from './restored-group.ts'
 import { GROUP_TOPICS, PARTITIONS } from './workload.ts'
 
 const GROUP = 'heartbeats'
@@ -112,8 +113,7 @@ export class HeartbeatGroup {
   }
 
   atBackup(): RestoreCheck {
-    const checkAnswer = this.checker.ask()
-    return async () => this.#fetch(await this.#environment.connect('restored group'), checkAnswer)
+    return restoredGroupCheck(this.#environment, GROUP, this.checker)
   }
 
   async #live(name: string): Promise<void> {
@@ -185,7 +185,8 @@ export class HeartbeatGroup {
       this.checker.own(id, place, { since: place.since, sent, accepted: ++this.#events })
   }
 
-  async #fetch(client: KafkaClient, checkAnswer = this.checker.ask()) {
+  async #fetch(client: KafkaClient) {
+    const checkAnswer = this.checker.ask()
     const found = await fetchCommitted(client, GROUP)
     checkAnswer(found)
     return found
