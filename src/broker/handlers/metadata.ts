@@ -52,7 +52,7 @@ export const metadata = handler(Metadata, {
       : undefined
     const found = await findTopics(request, context)
     // The topics are encoded apart from the response, so `respond` does not see their errors.
-    const failed = found.filter(one => 'errorCode' in one).find(one => !isJustCreated(one, context))
+    const failed = found.filter(one => 'errorCode' in one).find(one => !('isJustCreated' in one))
     if (failed) context.session.usage?.recordError(Metadata.name, failed.errorCode, failed.name ?? undefined)
     const topics = await broker.topicEncoder.encode(found, { version, operationsOn }, budgetOf(context))
     return {
@@ -73,6 +73,8 @@ const { DESCRIBE } = AclOperation
 const TOPICS_PER_STEP = 256
 
 type Request = RequestOf<typeof Metadata>
+/** The error for a topic that the request has created is a normal step, and no mistake of the client. */
+type CreatedTopic = MetadataTopic & { readonly isJustCreated: true }
 
 /** Returns all topics that the client may see. Its patterns must not match logs that it cannot read. */
 async function findAll({ includeServiceLogs }: Request, context: HandlerContext): Promise<TopicImage[]> {
@@ -115,7 +117,7 @@ async function findWanted(
   wanted: MetadataRequestTopic,
   request: Request,
   context: HandlerContext,
-): Promise<TopicToDescribe> {
+): Promise<TopicToDescribe | CreatedTopic> {
   const { cluster } = context.broker
   if (wanted.name === null || wanted.topicId !== ZERO_UUID) {
     const known = cluster.metadata.findTopicById(wanted.topicId)
@@ -134,22 +136,11 @@ async function findWanted(
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
     await createOnUse(wanted.name, context)
-    return unknownTopic(wanted, newTopicErrorOf(context))
+    const errorCode = context.session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    return { ...unknownTopic(wanted, errorCode), isJustCreated: true }
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
-}
-
-function newTopicErrorOf({ session }: HandlerContext): number {
-  return session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-}
-
-/** The error for a topic that the request has created is a normal step, and no mistake of the client. */
-function isJustCreated({ name, errorCode }: MetadataTopic, context: HandlerContext): boolean {
-  return (
-    errorCode === newTopicErrorOf(context) &&
-    context.broker.cluster.metadata.findTopic(name ?? '') !== undefined
-  )
 }
 
 function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerContext): boolean {
