@@ -26,21 +26,21 @@ const headings = {
 interface Verb {
   /** The heading under which the help lists the command. */
   readonly group: keyof typeof headings
-  /** What the command does if nobody reads its output any more. The default is to end. */
-  readonly withoutReader?: 'finish' | 'go on'
+  /** Whether the command keeps running although it cannot write its output. */
+  readonly isServer?: boolean
   load(): Promise<{ register(program: Command, terminal: Terminal, verbs: Verbs): void }>
 }
 
 /** All commands, in the order of the help. */
 const verbs: Record<string, Verb> = {
-  start: { group: 'broker', withoutReader: 'go on', load: () => import('./commands/start.ts') },
+  start: { group: 'broker', isServer: true, load: () => import('./commands/start.ts') },
   run: { group: 'broker', load: () => import('./commands/run.ts') },
-  demo: { group: 'broker', withoutReader: 'go on', load: () => import('./commands/demo.ts') },
+  demo: { group: 'broker', isServer: true, load: () => import('./commands/demo.ts') },
   status: { group: 'broker', load: () => import('./commands/status.ts') },
   stop: { group: 'broker', load: () => import('./commands/stop.ts') },
-  etcd: { group: 'broker', withoutReader: 'go on', load: () => import('./commands/etcd.ts') },
+  etcd: { group: 'broker', isServer: true, load: () => import('./commands/etcd.ts') },
   topic: { group: 'records', load: () => import('./commands/topic.ts') },
-  produce: { group: 'records', withoutReader: 'finish', load: () => import('./commands/produce.ts') },
+  produce: { group: 'records', load: () => import('./commands/produce.ts') },
   consume: { group: 'records', load: () => import('./commands/consume.ts') },
   group: { group: 'records', load: () => import('./commands/group.ts') },
   subscription: { group: 'records', load: () => import('./commands/subscription.ts') },
@@ -49,7 +49,7 @@ const verbs: Record<string, Verb> = {
   s3: { group: 'records', load: () => import('./commands/s3.ts') },
   volume: { group: 'records', load: () => import('./commands/volume.ts') },
   files: { group: 'records', load: () => import('./commands/files.ts') },
-  apply: { group: 'cluster', withoutReader: 'finish', load: () => import('./commands/apply.ts') },
+  apply: { group: 'cluster', load: () => import('./commands/apply.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
   remote: { group: 'cluster', load: () => import('./commands/remote.ts') },
   transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },
@@ -58,11 +58,11 @@ const verbs: Record<string, Verb> = {
   user: { group: 'cluster', load: () => import('./commands/user.ts') },
   acl: { group: 'cluster', load: () => import('./commands/acl.ts') },
   certificate: { group: 'cluster', load: () => import('./commands/certificate.ts') },
-  backup: { group: 'folders', withoutReader: 'finish', load: () => import('./commands/backup.ts') },
-  restore: { group: 'folders', withoutReader: 'finish', load: () => import('./commands/restore.ts') },
+  backup: { group: 'folders', load: () => import('./commands/backup.ts') },
+  restore: { group: 'folders', load: () => import('./commands/restore.ts') },
   check: { group: 'folders', load: () => import('./commands/check.ts') },
-  repair: { group: 'folders', withoutReader: 'finish', load: () => import('./commands/repair.ts') },
-  import: { group: 'folders', withoutReader: 'finish', load: () => import('./commands/import.ts') },
+  repair: { group: 'folders', load: () => import('./commands/repair.ts') },
+  import: { group: 'folders', load: () => import('./commands/import.ts') },
   dump: { group: 'folders', load: () => import('./commands/dump.ts') },
   decode: { group: 'protocol', load: () => import('./commands/decode.ts') },
   encode: { group: 'protocol', load: () => import('./commands/encode.ts') },
@@ -96,7 +96,10 @@ Help for one command: loggerhead help start`
 
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
-  if (!terminal) onBrokenPipe(process.stdout, verbs[args[0]!]?.withoutReader ?? 'end')
+  if (!terminal) {
+    onBrokenPipe(process.stdout, verbs[args[0]!]?.isServer ? 'go on' : 'finish')
+    onBrokenPipe(process.stderr, 'go on')
+  }
   const shown = terminal ?? processTerminal()
   const program = newProgram(shown, versionLine(args.includes('--json')))
   let words = args

@@ -7,6 +7,7 @@
  */
 import { standardInputBytes } from '../base/node/terminal/standard-streams.ts'
 import { interruptListener } from './lifecycle/interrupts.ts'
+import { onBrokenPipe } from './output/broken-pipe.ts'
 import { ownCommand } from './own-command.ts'
 
 /** The input and output of a command. */
@@ -32,6 +33,11 @@ export interface Terminal {
    * write.
    */
   write(result: string | Buffer): Promise<void> | undefined
+  /**
+   * Lets the process end as soon as the reader of the results has gone, as it does with `| head`. Without this
+   * call, a command finishes its work, and its results are dropped.
+   */
+  endWithReader(): void
   /** Writes a line for the user that is not part of the results. */
   note(line: string): void
   /** Writes a line to standard error as it is, for commands whose output is that of another program. */
@@ -101,6 +107,7 @@ export function processTerminal(): Terminal {
         stdout.on('drain', done).on('error', done)
       })
     },
+    endWithReader: () => onBrokenPipe(stdout, 'end'),
     note(line) {
       wipe()
       stderr.write(`loggerhead: ${line}\n`)

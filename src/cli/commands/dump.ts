@@ -40,6 +40,7 @@ export function register(program: Command, terminal: Terminal): void {
 
 async function dump(files: string[], options: DumpOptions, terminal: Terminal): Promise<void> {
   const { records = false, json } = options
+  terminal.endWithReader()
   await leaveRoot({ terminal, options }, files)
   const progress = new ReadProgress(new NodeDisk(), terminal, new NodeClock())
   if (!terminal.showsResults) void progress.begin('dumping', files)

@@ -7,7 +7,6 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import { onBrokenPipe } from '../output/broken-pipe.ts'
 import { type ProcessRecord, watchForStop, writeProcessRecord } from './process-files.ts'
 import { StopSignals } from './stop-signals.ts'
 import { notifySystemd } from './systemd.ts'
@@ -29,7 +28,6 @@ export class Lifecycle {
   constructor(role: Pick<ProcessRecord, 'log' | 'nodes' | 'isSupervised'> = {}) {
     this.#signals = new StopSignals({ isSupervised: role.isSupervised ?? false })
     this.#record = { pid: process.pid, state: 'starting', ...role }
-    onBrokenPipe(process.stderr, 'go on')
   }
 
   /** Begins to answer `loggerhead status` and `loggerhead stop`. This process must have locked the folder. */

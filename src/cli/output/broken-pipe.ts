@@ -3,10 +3,10 @@
 /**
  * Decides what happens if the reader of a stream closes the pipe, as `| head` does.
  *
- * - `end` ends the process silently, which is right for commands that print results.
- * - `finish` is for commands that print while they change data. Ending would report success for half of it.
- * - `go on` is for a broker: it keeps running, but its log messages are no longer printed. That also holds
- *   for other errors, such as EIO from a closed terminal.
+ * - `finish` is the default. Ending would report success for half of a change, or for a failed check.
+ * - `end` ends the process silently. It is for commands that only print, and might do so for ever.
+ * - `go on` also ignores other errors, such as EIO from a closed terminal. It is for notes, and for the log of
+ *   a broker.
  */
 export function onBrokenPipe(stream: NodeJS.WriteStream, then: 'end' | 'finish' | 'go on'): void {
   stream.on('error', (error: NodeJS.ErrnoException) => {

@@ -69,6 +69,7 @@ export class RecordPrinter {
     this.#limit = limit
     this.#openDecoder = openDecoder
     this.#progress = new ProgressLine(terminal, clock)
+    terminal.endWithReader()
   }
 
   /** Says where the reading begins and ends, so that its progress has a total. */

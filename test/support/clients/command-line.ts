@@ -67,6 +67,7 @@ export async function runOnTerminal(
     },
     note: line => void notes.push(line),
     writeError: line => void notes.push(line),
+    endWithReader() {},
     progress() {},
     async askSecret(question) {
       if (options.secrets) notes.push(question)

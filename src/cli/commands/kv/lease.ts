@@ -80,6 +80,7 @@ async function keepAlive(
 ): Promise<void> {
   const id = requireId(args, 'lease keep-alive command needs lease ID as argument')
   const client: EtcdClient = await session.connect()
+  session.terminal.endWithReader()
   for await (const answer of keepLease(session, client, id)) {
     await session.print(keepAliveView(answer, session.isHex))
     if (once) return

@@ -69,6 +69,7 @@ async function elect(
     throw badArguments('elect takes one election name argument and an optional proposal argument')
   if (value === undefined) {
     if (!listen) throw badArguments('no proposal argument but -l not set')
+    session.terminal.endWithReader()
     for await (const answer of observeElection(session, name)) await session.print(rangeView(answer, session))
     throw new KvFailure('elect: observer lost')
   }

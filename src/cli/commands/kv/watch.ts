@@ -48,6 +48,7 @@ function withWatchOptions(parent: EtcdctlCommand): EtcdctlCommand {
 }
 
 async function watch(session: KvSession, args: readonly string[], options: WatchOptions): Promise<void> {
+  session.terminal.endWithReader()
   if (options.interactive) return await watchInteractively(session)
   await follow(session, wishOf(session, args, options, 'utf8'))
   throw new KvFailure('watch is canceled by the server', ExitCode.INTERRUPTED)
