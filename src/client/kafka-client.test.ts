@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { startLiveBroker, temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeNetwork } from '../base/node/node-network.ts'
 import { NodeRandom } from '../base/node/node-random.ts'
@@ -284,4 +285,49 @@ test('a record for a partition that a new topic of the same name lacks is refuse
   await producer.send('t', record('second', { partition: 2 }))
   await expect(producer.flush()).rejects.toThrow('has no partition 2')
   expect(performance.now() - begun).toBeLessThan(client.timeoutMs / 2)
+})
+
+describe('behind a leader that goes silent', { tags: ['system'] }, () => {
+  /** Writes and reads a record in each of two partitions, cuts brokers off, and does so again. */
+  async function sendAndRead(cluster: SimulatedCluster, silent: readonly number[]): Promise<void> {
+    await cluster.createTopic('t', [cluster.nodes, cluster.nodes])
+    const [writer, reader] = [cluster.client.clone(), cluster.client.clone()]
+    await writer.requireTopic('t')
+    const producer = new Producer(writer)
+    const positions = [0, 1].map(partition => ({ topic: 't', partition, offset: 0, endOffset: 2 }))
+    const values: string[] = []
+    const read = async () => {
+      for await (const { records } of new PartitionFetcher(reader, positions).batches())
+        values.push(...records.map(({ value }) => String(value)))
+    }
+    const send = async (value: string) => {
+      for (const partition of [0, 1]) {
+        await producer.send('t', record(value, { partition }))
+        await cluster.pause(100)
+      }
+      await producer.flush()
+    }
+    const write = async () => {
+      await send('before')
+      await cluster.until(() => values.length === 2)
+      for (const nodeId of silent)
+        for (const host of ['client', ...cluster.nodes.map(other => `broker-${other}`)])
+          if (host !== `broker-${nodeId}`) cluster.simulation.network.cut(host, `broker-${nodeId}`)
+      await send('after')
+    }
+    const failures = (await Promise.allSettled([write(), read()])).filter(one => one.status === 'rejected')
+    if (failures.length > 0) throw new AggregateError(failures, `${failures.length} have failed`)
+    expect(values).toEqual(['before', 'before', 'after', 'after'])
+  }
+
+  test('a producer and a fetcher go on with its successor', () =>
+    SimulatedCluster.play(cluster => sendAndRead(cluster, [1])))
+
+  test('they fail soon after one timeout if no broker answers', () =>
+    SimulatedCluster.play(async cluster => {
+      const { clock, timeoutMs } = cluster.client
+      const beganMs = clock.mono()
+      await expect(sendAndRead(cluster, cluster.nodes)).rejects.toThrow('2 have failed')
+      expect(clock.mono() - beganMs).toBeLessThan(1.5 * timeoutMs)
+    }))
 })

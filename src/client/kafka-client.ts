@@ -92,7 +92,7 @@ export class KafkaClient {
   readonly #coordinators = new Map<string, BrokerAddress>()
   /** The brokers of the last response that had a controller. One that is cut off lists only itself. */
   #members: readonly BrokerNode[] = []
-  /** The connection for `toAny`, once another one has known no controller. */
+  /** The connection for `toAny`, once another one has been silent, or has known no controller. */
   #preferred: BrokerConnection | undefined
   #probing: Promise<BrokerConnection | undefined> | undefined
   #probes = 0
@@ -256,6 +256,17 @@ export class KafkaClient {
       const mayBeCutOff = error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)
       if (mayBeCutOff && !this.#options.route) this.refresh([]).catch(() => {})
     })
+  }
+
+  /**
+   * Returns whether an idempotent request may succeed if it is sent again after this error. A timeout counts
+   * as temporary if a broker of the cluster answers now. `refresh` then asks that one for the successor.
+   */
+  async mayRetry(error: unknown): Promise<boolean> {
+    const { clusterId } = this.view
+    const isSilence = error instanceof ConnectionError && error.code === 'ETIMEDOUT'
+    if (isSilence && clusterId !== null && (await this.#preferAnotherBroker(clusterId))) return true
+    return isTemporary(error)
   }
 
   /**

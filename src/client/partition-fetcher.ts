@@ -22,7 +22,7 @@ import { type FetchedRecord, readFetched } from './fetched-records.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isLost } from './leader-requests.ts'
 import { type Isolation, isolationLevel, OffsetSpec, requireOffsets } from './offsets.ts'
-import { type Backoff, isTemporary } from './retry.ts'
+import type { Backoff } from './retry.ts'
 import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 export interface ReadPosition extends TopicPartition {
@@ -326,7 +326,7 @@ export class PartitionFetcher {
    */
   async #recover(error: Error, asked: readonly Progress[]): Promise<void> {
     if (this.#isStopped) return
-    const mayHeal = isTemporary(error) || (error instanceof KafkaError && error.isRetriable)
+    const mayHeal = error instanceof KafkaError ? error.isRetriable : await this.#client.mayRetry(error)
     this.#pauses ??= this.#client.pauses()
     if (!mayHeal || !(await this.#pauses.next())) throw error
     for (const one of asked) one.replica = -1

@@ -4,9 +4,9 @@
  * There is no linger time. Records added in one turn of the event loop are sent at the end of the turn.
  * Records added while a batch is in flight form the next batch.
  *
- * A failed batch is retried until the client's timeout, if necessary with a new leader. With acks=all, the
- * broker recognizes a repeated batch by its producer id and sequence number (KIP-98), so no record is stored
- * twice.
+ * A failed batch is retried until the client's timeout, if necessary with a new leader. With `send`, this time
+ * begins at the first failure, because it takes as long to notice a silent leader. With acks=all, the broker
+ * recognizes a repeated batch by its producer id and sequence number (KIP-98), so no record is stored twice.
  *
  * A producer is used in one of two ways. With `send`, the first error that is not retried is final: `send`
  * and `flush` throw it from then on. With `submit`, independent callers share batches, and an error fails
@@ -149,8 +149,7 @@ export class Producer {
    */
   async send(topic: string, record: OutgoingRecord): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
-    const partition = choosePartition(topic, this.#countOf(topic), record, this.#turn)
-    if (record.key === null && record.partition === undefined) this.#turn++
+    const partition = this.choosePartition(topic, this.#countOf(topic), record)
     this.#enqueue(topic, partition, { records: [record], bytes: sizeOf(record) })
     const most = this.#options.bufferBytes ?? BUFFER_BYTES
     await this.#until(() => this.#bufferedBytes < most)
@@ -172,6 +171,12 @@ export class Producer {
       const caller = { deadlineMs: clock.mono() + timeoutMs, resolve, reject }
       this.#enqueue(topic, partition, { records, bytes: sizeOfAll(records), leaderEpoch, caller })
     })
+  }
+
+  /** Returns a record's partition, in a topic that has `count` of them. Records without a key take turns. */
+  choosePartition(topic: string, count: number, { key, partition }: OutgoingRecord): number {
+    requirePartition(topic, count, partition ?? 0)
+    return partition ?? (key === null ? this.#turn++ % count : partitionOfKey(key, count))
   }
 
   /** Resolves when all queued records are acknowledged. */
@@ -316,16 +321,17 @@ export class Producer {
 
   async #deliver(batch: Batch): Promise<number> {
     const { topic, partition } = batch.queue
-    const pauses = this.#client.pauses()
+    let pauses = batch.isSubmitted ? this.#client.pauses() : undefined
     for (;;) {
       try {
         const baseOffset = await this.#sendOnce(batch)
         this.#options.delivered?.({ topic, partition, baseOffset, records: batch.records })
         return baseOffset
       } catch (error) {
-        // A leader that is silent uses up all the time, so the next batch must look for its successor.
+        // If no time is left, the next batch must look for the leader's successor.
         if (error instanceof ConnectionError) this.#client.view.forgetLeader(topic, partition)
-        if (!this.#mayTryAgain(error) || this.#isGone(batch) || !(await pauses.next())) throw error
+        pauses ??= this.#client.pauses()
+        if (!(await this.#mayTryAgain(error)) || this.#isGone(batch) || !(await pauses.next())) throw error
         await this.#client.refresh([topic])
       }
     }
@@ -335,10 +341,9 @@ export class Producer {
    * Returns whether to retry a batch after this error. A batch is also retried if its result is unknown
    * because the connection was lost, or if a new topic is not known to all brokers yet.
    */
-  #mayTryAgain(error: unknown): boolean {
+  async #mayTryAgain(error: unknown): Promise<boolean> {
     if (this.#options.onlyAt !== undefined) return false
-    if (error instanceof ConnectionError) return error.isTemporary
-    return error instanceof KafkaError && error.isRetriable
+    return error instanceof KafkaError ? error.isRetriable : this.#client.mayRetry(error)
   }
 
   /**
@@ -403,12 +408,10 @@ export function isRecordError(error: unknown): boolean {
   return error instanceof KafkaError && RECORD_ERRORS.has(error.error)
 }
 
-/** Returns a record's partition, in a topic that has `count` of them. `turn` decides if it has no key. */
-export function choosePartition(topic: string, count: number, record: OutgoingRecord, turn: number): number {
-  const { key, partition } = record
-  if (partition === undefined && count > 0) return key === null ? turn % count : partitionOfKey(key, count)
-  if (partition !== undefined && partition < count) return partition
-  const reason = `topic ${topic} has ${count} partitions, so there is none with number ${partition ?? 0}`
+/** Throws unless a topic with `count` partitions has this one. */
+export function requirePartition(topic: string, count: number, partition: number): void {
+  if (partition < count) return
+  const reason = `topic ${topic} has ${count} partitions, so there is none with number ${partition}`
   throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
 }
 

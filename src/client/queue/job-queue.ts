@@ -4,7 +4,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { encodeRecord, listHeaders, type NewRecord, RECORD_FIELDS } from '../../protocol/new-record.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { choosePartition, type OutgoingRecord } from '../producer.ts'
+import { type OutgoingRecord, requirePartition } from '../producer.ts'
 import { requireNamedTopic } from '../share/share-start.ts'
 import type { ScheduledRun } from './job.ts'
 import { type AddedJob, JobSender } from './job-sender.ts'
@@ -189,7 +189,7 @@ class JobQueue implements Queue {
       if (timestamp !== undefined) throw new TypeError('a scheduled job gets its timestamp when it is due')
       const { random, view } = this.#client
       if (partition !== undefined)
-        choosePartition(this.#topic, view.topics.get(this.#topic)!.partitions.length, record, 0)
+        requirePartition(this.#topic, view.topics.get(this.#topic)!.partitions.length, partition)
       const id = givenId ?? newUuid(random)
       await this.#schedule(id, jobRecord({ id, version: newVersion(random) }, due, record, nowMs))
       return { id, at: due.at }

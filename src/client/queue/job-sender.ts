@@ -7,7 +7,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { choosePartition, type OutgoingRecord, Producer } from '../producer.ts'
+import { type OutgoingRecord, Producer } from '../producer.ts'
 import { BATCH_BYTES, METADATA_AGE_MS } from './job.ts'
 
 /** The place of a job in its topic. */
@@ -28,7 +28,6 @@ export class JobSender {
   readonly #producer: Producer
   #prepared: Promise<unknown> | undefined
   #expiresMs = 0
-  #turn: number
 
   /** `prepare` must create the topic if it is missing, and make it known to the client. */
   constructor(client: KafkaClient, topic: string, prepare: () => Promise<unknown>) {
@@ -36,7 +35,6 @@ export class JobSender {
     this.#topic = topic
     this.#prepare = prepare
     this.#producer = new Producer(client, { batchBytes: BATCH_BYTES })
-    this.#turn = client.clock.wall() & 0xffff
   }
 
   /** Resolves when the client knows the topic. */
@@ -56,8 +54,7 @@ export class JobSender {
       await prepared
       try {
         const count = this.#client.view.topics.get(this.#topic)!.partitions.length
-        const partition = choosePartition(this.#topic, count, record, this.#turn)
-        if (record.key === null && record.partition === undefined) this.#turn++
+        const partition = this.#producer.choosePartition(this.#topic, count, record)
         return { partition, offset: await this.#producer.submit(this.#topic, partition, [record]) }
       } catch (error) {
         if (isRepeated || !(error instanceof KafkaError && REPLACED.test(error.error))) throw error

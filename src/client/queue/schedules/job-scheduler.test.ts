@@ -284,8 +284,7 @@ test.each([1, 2, 3])('workers and queues leave broker %i when it is cut off from
       await using _worker = await fixture.work()
       await Promise.all(numbers(20).map(value => queue.add({ value, delayMs: 5_000 })))
       await cluster.pause(3_000)
-      for (const other of cluster.nodes)
-        if (other !== lost) cluster.simulation.network.cut(`broker-${lost}`, `broker-${other}`)
+      fixture.cutOff(lost)
       await cluster.pause(3_000)
       await Promise.all([queue.add({ value: 'plain' }), queue.add({ value: 'delayed', delayMs: 0 })])
       await cluster.until(() => new Set(fixture.values).size === 22, 40_000)
@@ -300,8 +299,7 @@ test.each([1, 2, 3])('a worker leaves broker %i when it is cut off, although it 
       const { cluster } = fixture
       fixture.bootstrap = [lost]
       await using _worker = await fixture.work()
-      for (const other of cluster.nodes)
-        if (other !== lost) cluster.simulation.network.cut(`broker-${lost}`, `broker-${other}`)
+      fixture.cutOff(lost)
       await cluster.pause(10_000)
       await Promise.all([queue.add({ value: 'plain' }), queue.add({ value: 'delayed', delayMs: 0 })])
       await cluster.until(() => new Set(fixture.values).size === 2, 40_000)
@@ -313,7 +311,7 @@ test.each([1, 2, 3])('a worker leaves broker %i when it is cut off, although it 
 test('a new client creates a topic although its first address is cut off from the others', () =>
   play(
     async fixture => {
-      for (const other of [2, 3]) fixture.cluster.simulation.network.cut('broker-1', `broker-${other}`)
+      fixture.cutOff(1)
       await fixture.cluster.pause(10_000)
       const client = fixture.connect('admin')
       const topic = { name: 'new', partitions: 1, replicationFactor: 1, configs: new Map() }
@@ -327,7 +325,7 @@ test('a silent address does not keep a queue from finding the majority after a l
     async fixture => {
       const { network } = fixture.cluster.simulation
       const isolate = () => {
-        for (const other of ['broker-2', 'broker-3']) network.cut('broker-1', other)
+        fixture.cutOff(1)
         network.cut('adder', 'broker-9')
       }
       fixture.host('broker-9')
@@ -348,8 +346,7 @@ test('a queue finds the successor of a leader that has gone silent', () =>
   play(
     async (fixture, queue) => {
       await queue.add({ value: 'before' })
-      for (const other of ['broker-2', 'broker-3', 'producer'])
-        fixture.cluster.simulation.network.cut('broker-1', other)
+      fixture.cutOff(1, 'producer')
       await expect(queue.add({ value: 'unanswered' })).rejects.toThrow('no answer')
       await queue.add({ value: 'after' })
     },
