@@ -4,6 +4,10 @@ import { createBroker, createCluster } from './index.ts'
 import { type Job, openQueue, work } from './queue.ts'
 
 const group = { group: 'mailer', topics: ['mails'], from: 'start' } as const
+const AUTHORIZER = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:admin',
+}
 
 test('a job has the parts of the record that was added, also with TLS and a login', {
   tags: ['system'],
@@ -135,6 +139,32 @@ test('workers get the jobs that are added between a full reset and their return'
   await broker.produce('letters', { value: 'letter' })
   await expect.poll(() => values.toSorted(), { timeout: 20_000 }).toEqual(['letter', 'plain', 'scheduled'])
 })
+
+test.each([undefined, 'end'] as const)(
+  'a worker with from: %s that may not change its group gets the jobs since a full reset',
+  { tags: ['system'] },
+  async from => {
+    const acls = [
+      { principal: 'User:app', topic: 'mails', allow: ['read', 'write'] },
+      { principal: 'User:app', group: 'mailer', allow: ['read', 'describe-configs'] },
+    ] as const
+    await using broker = await createBroker({
+      topics: ['mails'],
+      users: { app: 'secret' },
+      apply: { acls },
+      config: { ...AUTHORIZER, 'group.share.heartbeat.interval.ms': 500 },
+    })
+    const sasl = { mechanism: 'PLAIN', username: 'app', password: 'secret' } as const
+    const seen: string[] = []
+    const onError = (error: Error) => void (error.message.includes('cannot set') && seen.push(error.message))
+    const options = { brokers: [broker.address], sasl, ...group, from, schedules: false, onError }
+    await broker.produce('mails', { value: 'old' })
+    await using _worker = await work(options, job => seen.push(String(job.value)))
+    await broker.reset()
+    await broker.produce('mails', { value: 'new' })
+    await expect.poll(() => seen, { timeout: 20_000 }).toEqual(['new'])
+  },
+)
 
 test('a worker restores its settings although the first attempts fail, and a topic disappears', {
   tags: ['system'],
@@ -350,11 +380,11 @@ test('a worker does not start without its topic, its group or its broker', async
 })
 
 test('from needs the right to alter the group only if it changes the setting', async () => {
-  const config = {
-    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': 'User:admin',
-  }
-  await using broker = await createBroker({ topics: ['mails'], users: { admin: 'a', app: 'b' }, config })
+  await using broker = await createBroker({
+    topics: ['mails'],
+    users: { admin: 'a', app: 'b' },
+    config: AUTHORIZER,
+  })
   const admin = async (line: string) => {
     const { code, notes } = await runCommand([...line.split(' '), '--user', 'admin', '-b', broker.address], {
       env: { LOGGERHEAD_PASSWORD: 'a' },

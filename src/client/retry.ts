@@ -17,6 +17,11 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof KafkaError && error.isRetriable && !final.has(error.error)
 }
 
+/** Returns whether a broker has answered, with an error that another attempt would get too. */
+export function isFinalResponse(error: unknown): boolean {
+  return error instanceof KafkaError && !isTemporary(error)
+}
+
 /**
  * Calls `attempt` until it succeeds. After a temporary error, `attempt` is called again, unless `timeoutMs`
  * has passed. Any other error is thrown immediately. `failed` sees each error.

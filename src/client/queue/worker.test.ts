@@ -7,6 +7,7 @@ import { SimulatedHost } from '../../../test/support/harness/simulation/simulati
 import { configure } from '../../../test/workloads/topics.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { CreatePartitions } from '../../protocol/messages/create-partitions.ts'
+import { DeleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { describeConfigs } from '../admin/configs.ts'
@@ -304,6 +305,24 @@ test('a member whose session has expired joins again', () =>
     await fixture.confirm(1)
   }))
 
+test('a worker whose group was deleted in its absence does not run the finished jobs again', () =>
+  play(async (fixture, cluster) => {
+    await fixture.work(() => {}, { from: 'end' })
+    await cluster.deleteTopic('jobs')
+    await cluster.createTopic('jobs', [[1]])
+    await fixture.add(['finished'])
+    await fixture.confirm(1)
+    cluster.simulation.network.cut('worker', 'broker-1')
+    await cluster.pause(60_000)
+    const { results } = await cluster.client.ask(DeleteGroups, { groupsNames: ['g'] })
+    expect(results).toMatchObject([{ errorCode: 0 }])
+    cluster.simulation.network.heal()
+    await cluster.pause(30_000)
+    await fixture.add(['new'])
+    await fixture.confirm(2)
+    expect(fixture.calls).toEqual(['finished#1', 'new#1'])
+  }))
+
 test('in a group that forbids renewals, a job is aborted when about half of its lock is over', () =>
   play(async (fixture, cluster) => {
     await fixture.add(['slow'])
@@ -335,7 +354,7 @@ test('a topic that is created again keeps the changed settings, and does not wai
     expect(await describeConfigs(cluster.client, group, [limit])).toMatchObject([{ value: '9' }])
   }, THREE_LEADERS))
 
-test.each(['died', 'gone silent'])(
+test.each(['died', 'gone silent', 'gone silent on an open connection'])(
   'a client changes the settings of a group after its controller has %s',
   how =>
     play(async (fixture, cluster) => {
@@ -343,6 +362,7 @@ test.each(['died', 'gone silent'])(
       const others = cluster.nodes.filter(nodeId => nodeId !== controllerId)
       const client = fixture.connect('worker', others)
       await client.refresh([])
+      if (how.endsWith('connection')) await client.toController()
       if (how === 'died') await cluster.brokers.get(controllerId)!.close()
       else
         for (const host of ['worker', ...others.map(nodeId => `broker-${nodeId}`)])
@@ -350,6 +370,20 @@ test.each(['died', 'gone silent'])(
       await configureShareGroup(client, { group: 'g', topics: [], from: 'start' })
     }, THREE_LEADERS),
 )
+
+test('a member that has changed nothing waits for a slow leader, which may lack the change of another', () =>
+  play(async (fixture, cluster) => {
+    const settings = { group: 'g', topics: ['jobs'], from: 'start' } as const
+    await configureShareGroup(cluster.client, settings)
+    const client = fixture.connect('worker')
+    await client.requireTopic('jobs')
+    const slow = cluster.nodes.find(nodeId => nodeId !== client.view.controllerId)!
+    cluster.simulation.network.cut('worker', `broker-${slow}`)
+    const configured = configureShareGroup(client, settings).then(() => 'done')
+    expect(await Promise.race([configured, cluster.pause(5_000)])).toBeUndefined()
+    cluster.simulation.network.heal()
+    await configured
+  }, THREE_LEADERS))
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
   play(async (fixture, cluster) => {

@@ -13,11 +13,16 @@ import { isObject, rejectArgument, requireInteger } from '../../base/arguments.t
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { isTemporary } from '../retry.ts'
+import { isFinalResponse } from '../retry.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
-import type { ShareAssignment } from '../share/share-member.ts'
-import { configureShareGroup, ISOLATION, OFFSET_RESET, prepareShareGroup } from '../share/share-start.ts'
+import {
+  configureShareGroup,
+  ISOLATION,
+  OFFSET_RESET,
+  requireShareTopics,
+  settingsOf,
+} from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -35,8 +40,8 @@ export interface WorkerOptions {
   /**
    * Where the group begins in a topic that it has never read. This changes the group's setting
    * `share.auto.offset.reset` if it differs, which needs the right ALTER_CONFIGS on the group. By default,
-   * a new group begins at the end, and a topic that is created again while the worker runs is read from its
-   * start.
+   * a new group begins at the end. On Loggerhead, a topic that is created again while the worker runs is always
+   * read from its start.
    */
   from?: 'start' | 'end' | undefined
   /**
@@ -128,10 +133,6 @@ class JobRunner implements Worker {
   readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
-  /** The ids of the topics for which the group's settings were checked. */
-  readonly #preparedTopicIds = new Set<string>()
-  /** The number of times that the member had rejoined by then. */
-  #preparedRejoins = 0
   #scheduler: JobScheduler | undefined
   #isolationError: Error | undefined
   #timeout: Timer | undefined
@@ -153,7 +154,7 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
-      preparing: (assignment, rejoins) => this.#prepareNewTopics(assignment, rejoins),
+      preparing: hasRejoined => this.#restoreSettings(hasRejoined),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
@@ -162,10 +163,12 @@ class JobRunner implements Worker {
   async start(): Promise<void> {
     const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
-      await prepareShareGroup(this.#client, { ...this.#options, allowCreate: true })
-      for (const topic of topics) this.#preparedTopicIds.add(this.#client.view.topicIdOf(topic))
-      // A worker can run jobs although it does not reach the controller.
-      await this.#skipAbortedJobs().catch(error => (this.#isolationError = error))
+      await requireShareTopics(this.#client, { topics, allowCreate: true })
+      await Promise.all([
+        configureShareGroup(this.#client, this.#options),
+        // A worker can run jobs although it does not reach the controller.
+        this.#skipAbortedJobs().catch(error => (this.#isolationError = error)),
+      ])
       await this.#consumer.start()
     } catch (error) {
       await this.close()
@@ -198,37 +201,27 @@ class JobRunner implements Worker {
     this.#isolationError = await refusalOf(this.#setDefault(ISOLATION, 'read_committed'))
   }
 
-  #setDefault(name: string, value: string): Promise<void> {
+  /** Changes a setting for which neither the options nor the group have a value. */
+  async #setDefault(name: string, value: string): Promise<void> {
     const { group, topics } = this.#options
-    return configureShareGroup(
-      this.#client,
-      { group, topics, config: { [name]: value } },
-      { keepsChosen: true },
-    )
+    if (name in settingsOf(this.#options)) return
+    const defaults = { group, topics, config: { [name]: value } }
+    await configureShareGroup(this.#client, defaults, { keepsChosen: true })
   }
 
   /**
-   * Runs before the first fetch from a topic that was created again. All its jobs were added while this
-   * worker ran, so none is to be skipped. After a reset, which also ends the membership, the options count as
-   * they do at the start. Otherwise an operator's later values stay.
+   * Runs before the first fetch from a topic that was created again. After a reset, which also ends the
+   * membership, the options count as they do at the start. Otherwise an operator's later values stay.
    */
-  async #prepareNewTopics(assignment: ShareAssignment, rejoins: number): Promise<void> {
-    if (assignment.length === 0) return
-    if (assignment.some(({ topicId }) => !this.#preparedTopicIds.has(topicId)))
-      await this.#restoreSettings({ keepsChosen: rejoins === this.#preparedRejoins })
-    for (const { topicId } of assignment) this.#preparedTopicIds.add(topicId)
-    this.#preparedRejoins = rejoins
-  }
-
-  async #restoreSettings(how: { keepsChosen: boolean }): Promise<void> {
-    const { topics, from, onError } = this.#options
-    await this.#client.refresh(topics)
-    const refusals = [
-      await refusalOf(configureShareGroup(this.#client, this.#options, how)),
-      from ? undefined : await refusalOf(this.#setDefault(OFFSET_RESET, 'earliest')),
-    ]
-    await this.#skipAbortedJobs()
-    for (const refusal of refusals) if (refusal && !this.#closing) onError(refusal)
+  async #restoreSettings(hasRejoined: boolean): Promise<void> {
+    await this.#client.refresh(this.#options.topics)
+    const [refusal] = await Promise.all([
+      refusalOf(configureShareGroup(this.#client, this.#options, { keepsChosen: !hasRejoined })),
+      this.#skipAbortedJobs(),
+      // Unlike Loggerhead, Apache Kafka would skip the jobs that the new topic has by now.
+      refusalOf(this.#setDefault(OFFSET_RESET, 'earliest')),
+    ])
+    if (refusal && !this.#closing) this.#options.onError(refusal)
   }
 
   async #close(): Promise<void> {
@@ -340,6 +333,6 @@ class JobRunner implements Worker {
 function refusalOf(change: Promise<void>): Promise<Error | undefined> {
   return change.then(
     () => undefined,
-    error => (isTemporary(error) ? Promise.reject(error) : error),
+    error => (isFinalResponse(error) ? error : Promise.reject(error)),
   )
 }

@@ -3,7 +3,8 @@
  *
  * Every heartbeat names the topics, so every response has the assignment, and a lost response does no harm.
  * A member that the coordinator has forgotten or fenced joins again. Its locks do not depend on that: they
- * belong to its sessions with the leaders.
+ * belong to its sessions with the leaders. It then tells Loggerhead which topics it knows, so that the group
+ * reads those that were created meanwhile from their start, whatever its settings are.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -21,10 +22,10 @@ export interface ShareMemberOptions {
   /** Called with the first assignment after each join, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
   /**
-   * Called before `assigned`, which waits for it. If it rejects, the next heartbeat calls it again. `rejoins`
-   * counts how often the coordinator has forgotten the member.
+   * Called before `assigned`, which waits for it, if a topic was created since `join`. If it rejects, the next
+   * heartbeat calls it again. `hasRejoined` says whether the group may be a new one too.
    */
-  preparing?: ((assignment: ShareAssignment, rejoins: number) => Promise<void>) | undefined
+  preparing?: ((hasRejoined: boolean) => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }
@@ -38,10 +39,13 @@ const forgotten = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID
 export class ShareMember {
   readonly #client: KafkaClient
   readonly #options: ShareMemberOptions
+  /** The ids that the topics had at `join`, and those that were assigned since. */
+  readonly #knownTopicIds = new Set<string>()
   #epoch = JOIN_EPOCH
   /** The last assignment, as JSON. */
   #assignment = ''
-  #rejoins = 0
+  /** Whether the coordinator has forgotten the member since it last got partitions. */
+  #hasRejoined = false
   #intervalMs = 0
   #eagerBeats = 0
   #timer: Timer | undefined
@@ -55,6 +59,7 @@ export class ShareMember {
 
   /** Sends the first heartbeat. Rejects if the coordinator refuses the member. */
   async join(): Promise<void> {
+    for (const topic of this.#options.topics) this.#knownTopicIds.add(this.#client.view.topicIdOf(topic))
     await this.#beat()
     this.#beatLater()
   }
@@ -76,7 +81,10 @@ export class ShareMember {
     this.#intervalMs = answer.heartbeatIntervalMs
     const assignment = answer.assignment?.topicPartitions
     if (!assignment || JSON.stringify(assignment) === this.#assignment) return
-    if (!this.#isLeaving) await this.#options.preparing?.(assignment, this.#rejoins)
+    const created = assignment.filter(({ topicId }) => !this.#knownTopicIds.has(topicId))
+    if (created.length > 0 && !this.#isLeaving) await this.#options.preparing?.(this.#hasRejoined)
+    for (const { topicId } of created) this.#knownTopicIds.add(topicId)
+    if (assignment.length > 0) this.#hasRejoined = false
     this.#assignment = JSON.stringify(assignment)
     this.#options.assigned(assignment)
   }
@@ -92,7 +100,7 @@ export class ShareMember {
           if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
             this.#epoch = JOIN_EPOCH
             this.#assignment = ''
-            this.#rejoins++
+            this.#hasRejoined = true
           } else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())
@@ -106,7 +114,8 @@ export class ShareMember {
 
   #ask(memberEpoch: number, subscribedTopicNames: readonly string[] | null) {
     const { group, memberId } = this.#options
-    const body = { groupId: group, memberId, memberEpoch, subscribedTopicNames }
+    const knownTopicIds = this.#hasRejoined && memberEpoch === JOIN_EPOCH ? [...this.#knownTopicIds] : null
+    const body = { groupId: group, memberId, memberEpoch, subscribedTopicNames, knownTopicIds }
     return this.#client.askCoordinator(group, ShareGroupHeartbeat, body, answer => {
       const error = errorOf(answer.errorCode, answer.errorMessage)
       return error && new KafkaError(error.error, `share group ${group}: ${error.message}`)

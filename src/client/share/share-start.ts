@@ -8,10 +8,15 @@
 import { waitAtMost } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
-import { type AdminConfigChange, alterConfigs, type ConfigValue, describeConfigs } from '../admin/configs.ts'
-import { ConnectionError } from '../connection-error.ts'
+import {
+  type AdminConfigChange,
+  type AdminConfigResource,
+  alterConfigs,
+  type ConfigValue,
+  describeConfigs,
+} from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { isTemporary } from '../retry.ts'
+import { isFinalResponse } from '../retry.ts'
 
 export const OFFSET_RESET = 'share.auto.offset.reset'
 export const ISOLATION = 'share.isolation.level'
@@ -28,10 +33,18 @@ export interface ShareStart {
   readonly allowCreate: boolean
 }
 
-/** The wait for each answer of a leader, if this member has changed nothing. */
-const LEADER_CHECK_MS = 1_000
+type GroupSettings = Omit<ShareStart, 'allowCreate'>
 
 export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<void> {
+  await requireShareTopics(client, start)
+  await configureShareGroup(client, start)
+}
+
+/** Rejects unless the cluster has share groups, and the topics have leaders. */
+export async function requireShareTopics(
+  client: KafkaClient,
+  { topics, allowCreate }: Pick<ShareStart, 'topics' | 'allowCreate'>,
+): Promise<void> {
   const broker = await client.retry(() => client.toAny())
   // Kafka 4.1 lists version 1, but has share groups disabled by default, and cannot renew locks.
   if (!broker.supports(ShareFetch) || broker.versionFor(ShareFetch) < 2)
@@ -39,8 +52,12 @@ export async function prepareShareGroup(client: KafkaClient, start: ShareStart):
       'UNSUPPORTED_VERSION',
       'this cluster lacks the share groups of Kafka 4.2: use Apache Kafka 4.2 or later, or Loggerhead without an older kafkaVersion (--kafka-version)',
     )
-  for (const topic of start.topics) await requireNamedTopic(client, topic, start.allowCreate)
-  await configureShareGroup(client, start)
+  for (const topic of topics) await requireNamedTopic(client, topic, allowCreate)
+}
+
+/** Returns the values that a member wants, by the names of the settings. */
+export function settingsOf({ from, config }: GroupSettings): NonNullable<ShareStart['config']> {
+  return { ...config, ...(from && { [OFFSET_RESET]: resets[from] }) }
 }
 
 /**
@@ -49,51 +66,72 @@ export async function prepareShareGroup(client: KafkaClient, start: ShareStart):
  */
 export async function configureShareGroup(
   client: KafkaClient,
-  { group, topics, from, config }: Omit<ShareStart, 'allowCreate'>,
+  settings: GroupSettings,
   { keepsChosen = false } = {},
 ): Promise<void> {
-  const given = Object.entries({ ...config, ...(from && { [OFFSET_RESET]: resets[from] }) })
+  const { group, topics } = settings
+  const given = Object.entries(settingsOf(settings))
   if (given.length === 0) return
   const names = given.map(([name]) => name)
-  const read = (nodeId?: number) => describeConfigs(client, { type: 'group', name: group }, names, nodeId)
-  const present = await client
-    .retry(read)
-    // A silent controller uses up the whole timeout. The client then asks for its successor.
-    .catch(error => (error instanceof ConnectionError ? client.retry(read) : Promise.reject(error)))
+  const present = await retryPastSilence(client, () => describeConfigs(client, resourceOf(group), names))
     // A member that may not read the settings tries to change them, and so learns which right it lacks.
-    .catch(error => (isTemporary(error) ? Promise.reject(error) : []))
-  const chosen = present.filter(({ source }) => source === 'group')
+    .catch(error => (isFinalResponse(error) ? [] : Promise.reject(error)))
   const wanted = given.map(([name, value]): AdminConfigChange => {
-    const kept = keepsChosen ? chosen.find(one => one.name === name) : undefined
+    const kept = keepsChosen ? present.find(one => one.name === name && isChosen(one)) : undefined
     return { operation: 'set', name, value: kept?.value ?? String(value) }
   })
-  // Members have defaults of their own for two settings. So if the member may, it stores these even if the
-  // broker's default is equal: they then count as chosen.
-  const settled = present.filter(one => chosen.includes(one) || ![OFFSET_RESET, ISOLATION].includes(one.name))
-  const changes = missingIn(settled, wanted)
-  if (changes.length > 0)
-    await client
-      .retry(() => alter(client, group, changes))
-      .catch(error => {
-        if (isTemporary(error) || missingIn(present, wanted).length > 0) throw error
-      })
-
-  // A leader that has not heard of the changes yet would begin at the wrong place, or skip a dead letter.
-  // Another member may have made them a moment ago. A leader that does not tell is down, or denies access.
-  const limitMs = changes.length > 0 ? client.timeoutMs : LEADER_CHECK_MS
-  const isBehind = async (leader: number) => {
-    const shown = await waitAtMost(client.clock, limitMs, read(leader), 'share-settings').catch(() => {})
-    return shown !== undefined && missingIn(shown, wanted).length > 0
-  }
+  await store(client, group, wanted, present)
   const partitions = topics.flatMap(topic => client.view.topics.get(topic)?.partitions ?? [])
   const leaders = new Set(partitions.map(({ leader }) => leader).filter(leader => leader >= 0))
-  await Promise.all(
-    Array.from(leaders, async leader => {
-      const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member has set other values`
-      for (const pauses = client.pauses(); await isBehind(leader); )
-        if (!(await pauses.next())) throw new KafkaError('REQUEST_TIMED_OUT', text)
-    }),
-  )
+  await Promise.all(Array.from(leaders, leader => awaitSettingsAt(client, leader, group, wanted)))
+}
+
+async function store(
+  client: KafkaClient,
+  group: string,
+  wanted: readonly AdminConfigChange[],
+  present: readonly ConfigValue[],
+): Promise<void> {
+  // Members have defaults of their own for two settings. So if the member may, it stores these even if the
+  // broker's default is equal: they then count as chosen.
+  const settled = present.filter(one => isChosen(one) || ![OFFSET_RESET, ISOLATION].includes(one.name))
+  const changes = missingIn(settled, wanted)
+  if (changes.length === 0) return
+  await retryPastSilence(client, () => alter(client, group, changes)).catch(error => {
+    if (!isFinalResponse(error) || missingIn(present, wanted).length > 0) throw error
+  })
+}
+
+/**
+ * A leader that has not heard of a change yet would begin at the wrong place, or skip a dead letter. Another
+ * member may have made it a moment ago. A leader that does not tell is down, or denies access.
+ */
+async function awaitSettingsAt(
+  client: KafkaClient,
+  leader: number,
+  group: string,
+  wanted: readonly AdminConfigChange[],
+): Promise<void> {
+  const names = wanted.map(({ name }) => name)
+  const pauses = client.pauses()
+  do {
+    const read = describeConfigs(client, resourceOf(group), names, leader)
+    const shown = await waitAtMost(client.clock, client.timeoutMs, read, 'share-settings').catch(() => {})
+    if (shown === undefined || missingIn(shown, wanted).length === 0) return
+  } while (await pauses.next())
+  const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member has set other values`
+  throw new KafkaError('REQUEST_TIMED_OUT', text)
+}
+
+/** Repeats a request for the controller. The timeout begins after the first failure, which may take as long. */
+async function retryPastSilence<T>(client: KafkaClient, attempt: () => Promise<T>): Promise<T> {
+  try {
+    return await attempt()
+  } catch (error) {
+    if (!(await client.mayRetry(error))) throw error
+    await client.refresh([])
+    return client.retry(attempt)
+  }
 }
 
 /** Waits for a topic as `KafkaClient.requireTopic` does. If it is missing, the error has its name. */
@@ -115,12 +153,20 @@ async function alter(
   group: string,
   changes: readonly AdminConfigChange[],
 ): Promise<void> {
-  const error = await alterConfigs(client, { type: 'group', name: group }, changes)
+  const error = await alterConfigs(client, resourceOf(group), changes)
   if (!error) return
   const remedy =
     'allow this user ALTER_CONFIGS on the group, or DESCRIBE_CONFIGS after somebody else has set it'
   const reason = error.error === 'GROUP_AUTHORIZATION_FAILED' ? remedy : error.message
   throw new KafkaError(error.error, `cannot set ${textOf(changes)} for the group ${group}: ${reason}`)
+}
+
+function resourceOf(group: string): AdminConfigResource {
+  return { type: 'group', name: group }
+}
+
+function isChosen({ source }: ConfigValue): boolean {
+  return source === 'group'
 }
 
 function missingIn(

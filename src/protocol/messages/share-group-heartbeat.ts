@@ -2,7 +2,7 @@
  * ShareGroupHeartbeat: lets a member join a share group, stay in it, and leave it. The response contains the
  * assignment of the member (KIP-932).
  */
-import { api, arrayOf, int16, int32, string, struct, uuid } from '../schema.ts'
+import { api, arrayOf, int16, int32, OWN_TAGS, string, struct, uuid } from '../schema.ts'
 
 export const ShareGroupHeartbeat = api(76, 'ShareGroupHeartbeat', {
   versions: [1, 1],
@@ -13,6 +13,11 @@ export const ShareGroupHeartbeat = api(76, 'ShareGroupHeartbeat', {
     memberEpoch: int32,
     rackId: string.nullable().default(null),
     subscribedTopicNames: arrayOf(string).nullable().default(null),
+    /**
+     * Loggerhead's own, in the join of a member that the coordinator has forgotten: the ids that its topics
+     * have had so far. A subscribed topic with another id was created while the member waited for it.
+     */
+    knownTopicIds: arrayOf(uuid).nullable().default(null).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),

@@ -160,7 +160,11 @@ export class ScriptedConsumer extends HeartbeatMember {
 /** A member of a share group. */
 export class ScriptedWorker extends HeartbeatMember {
   protected async send(common: ReturnType<HeartbeatMember['commonOf']>, options: Options) {
-    const request = { ...common, subscribedTopicNames: options.topics?.split(',') ?? null }
+    const request = {
+      ...common,
+      subscribedTopicNames: options.topics?.split(',') ?? null,
+      knownTopicIds: null,
+    }
     const response = await this.stage.coordinator.shareHeartbeat(request, CLIENT)
     const assigned = 'assignment' in response ? response.assignment?.topicPartitions : undefined
     const lists = assigned?.map(one => ({

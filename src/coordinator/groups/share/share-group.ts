@@ -132,6 +132,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       }),
     }
     const member = this.register(heartbeat, this.admit(heartbeat))
+    if (names && request.knownTopicIds) this.#markAwaited(names, new Set(request.knownTopicIds))
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
     const missedResponse = memberEpoch !== member.current.epoch
     const isNews = this.progress(member, heartbeat) || missedResponse || names !== null
@@ -294,6 +295,14 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       this.#topics.add(topicId, name, partitions, this.#seen.has(name) && this.#seen.get(name) !== topicId)
     if (missing.length > 0) this.#writeTopics()
     return true
+  }
+
+  /** A member can be older than its group, for example after a reset of the broker. */
+  #markAwaited(names: readonly string[], knownIds: ReadonlySet<string>): void {
+    for (const name of names) {
+      const topic = this.world.topics.findTopic(name)
+      if (topic && !knownIds.has(topic.topicId)) this.#seen.set(name, undefined)
+    }
   }
 
   #findSilent(): void {
