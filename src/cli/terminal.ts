@@ -34,8 +34,8 @@ export interface Terminal {
    */
   write(result: string | Buffer): Promise<void> | undefined
   /**
-   * Lets the process end as soon as the reader of the results has gone, as it does with `| head`. Without this
-   * call, a command finishes its work, and its results are dropped.
+   * Lets the process end as soon as the reader of the results has gone, as it does with `| head`. Without
+   * this call, a command finishes its work, and its results are dropped.
    */
   endWithReader(): void
   /** Writes a line for the user that is not part of the results. */
@@ -77,6 +77,7 @@ export function processTerminal(): Terminal {
   // `process.stdin` is not stored here, because Node opens standard input when this property is first used.
   const { stdout, stderr } = process
   let hasProgress = false
+  let drained: Promise<void> | undefined
   const wipe = () => {
     if (hasProgress) stderr.write(WIPE)
     hasProgress = false
@@ -99,13 +100,15 @@ export function processTerminal(): Terminal {
       if (stdout.isTTY) wipe()
       if (stdout.write(result)) return undefined
       // A closed pipe never drains. `onBrokenPipe` decides whether the command goes on.
-      return new Promise(resolve => {
+      drained ??= new Promise(resolve => {
         const done = () => {
+          drained = undefined
           stdout.off('drain', done).off('error', done)
           resolve()
         }
         stdout.on('drain', done).on('error', done)
       })
+      return drained
     },
     endWithReader: () => onBrokenPipe(stdout, 'end'),
     note(line) {

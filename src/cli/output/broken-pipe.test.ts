@@ -1,8 +1,10 @@
 /** @module-tag system */
-import { spawn } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readdir, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { open, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
@@ -52,4 +54,26 @@ test.each([
   await broker.produce('t', { value: 'value' })
   for (const key of ['key', 'election/1']) await broker.kv.put(key, 'value')
   expect(await runWithoutReader(line.replace('BROKER', broker.address).split(' '), broker.env)).toBe(0)
+})
+
+test.runIf(existsSync('/dev/full'))(
+  'a command fails with a message if its output cannot be stored',
+  async () => {
+    await using full = await open('/dev/full', 'w')
+    const { status, stderr } = spawnSync(process.execPath, ['bin/loggerhead.js', '--help'], {
+      stdio: ['ignore', full.fd, 'pipe'],
+    })
+    expect([status, String(stderr)]).toEqual([
+      1,
+      expect.stringMatching(/^loggerhead: cannot write .*ENOSPC.*\n$/),
+    ])
+  },
+)
+
+test('many writes that wait for a slow reader cause no warning', async () => {
+  await using broker = await createBroker({ topics: [{ name: 't', partitions: 40 }] })
+  const args = ['bin/loggerhead.js', 'produce', 't', '--json', '--num', '40000', '-b', broker.address]
+  const producing = promisify(execFile)(process.execPath, args, { maxBuffer: Infinity })
+  producing.child.stdin!.end('value\n')
+  expect((await producing).stderr).toBe('')
 })
