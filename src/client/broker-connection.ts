@@ -335,7 +335,7 @@ export class BrokerConnection {
         reject(this.#timeoutError(api.name, timeoutMs))
         // The other requests have not reached their own timeouts, so their callers may send them again.
         const reason = `the connection was closed, because ${api.name} got no answer`
-        this.#fail(new ConnectionError(this.address, reason, { isTemporary: true }))
+        this.#fail(new ConnectionError(this.address, reason, { code: 'ETIMEDOUT', isTemporary: true }))
       }
       const timer = this.#options.world.clock.after(timeoutMs, expire, 'client-request')
       this.#waiting.set(correlationId, { resolve, reject, timer, allocate })

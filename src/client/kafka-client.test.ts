@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { startLiveBroker, temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
+import { SimulatedHost } from '../../test/support/harness/simulation/simulation.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeNetwork } from '../base/node/node-network.ts'
 import { NodeRandom } from '../base/node/node-random.ts'
@@ -13,6 +14,7 @@ import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ApiRanges, BrokerConnection } from './broker-connection.ts'
 import { commitOffsets, fetchCommitted } from './group-offsets.ts'
 import { KafkaClient } from './kafka-client.ts'
+import { OffsetSpec, requireOffsets } from './offsets.ts'
 import { PartitionFetcher, type ReadPosition } from './partition-fetcher.ts'
 import { type OutgoingRecord, Producer, type ProducerOptions } from './producer.ts'
 import { createTopics, deleteTopics, trimPartitions } from './topics.ts'
@@ -288,6 +290,11 @@ test('a record for a partition that a new topic of the same name lacks is refuse
 })
 
 describe('behind a leader that goes silent', { tags: ['system'] }, () => {
+  function silence({ nodes, simulation }: SimulatedCluster, nodeId: number): void {
+    const others = nodes.filter(other => other !== nodeId).map(other => `broker-${other}`)
+    for (const host of ['client', ...others]) simulation.network.cut(host, `broker-${nodeId}`)
+  }
+
   /** Writes and reads a record in each of two partitions, cuts brokers off, and does so again. */
   async function sendAndRead(cluster: SimulatedCluster, silent: readonly number[]): Promise<void> {
     await cluster.createTopic('t', [cluster.nodes, cluster.nodes])
@@ -310,9 +317,7 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
     const write = async () => {
       await send('before')
       await cluster.until(() => values.length === 2)
-      for (const nodeId of silent)
-        for (const host of ['client', ...cluster.nodes.map(other => `broker-${other}`)])
-          if (host !== `broker-${nodeId}`) cluster.simulation.network.cut(host, `broker-${nodeId}`)
+      for (const nodeId of silent) silence(cluster, nodeId)
       await send('after')
     }
     const failures = (await Promise.allSettled([write(), read()])).filter(one => one.status === 'rejected')
@@ -323,7 +328,48 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
   test('a producer and a fetcher go on with its successor', () =>
     SimulatedCluster.play(cluster => sendAndRead(cluster, [1])))
 
-  test('they fail soon after one timeout if no broker answers', () =>
+  test.each<[string, (client: KafkaClient) => Promise<unknown>]>([
+    ['metadata', client => client.refresh(['t'])],
+    ['offsets', client => requireOffsets(client, [{ topic: 't', partition: 0 }], OffsetSpec.END)],
+    ['a producer id', client => new Producer(client).submit('t', 0, [record('a')])],
+    ['a coordinator', client => client.findCoordinator('g')],
+  ])('a client that was connected only to it asks another broker for %s', (_, ask) =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [cluster.nodes])
+      const client = cluster.client.clone()
+      await client.requireTopic('t')
+      silence(cluster, 1)
+      await ask(client)
+    }),
+  )
+
+  test('a fetcher fails if it stays the leader, although the other leaders answer', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[1], [2]])
+      await cluster.produce('t', ['a'], 1)
+      const positions = [0, 1].map(partition => ({ topic: 't', partition, offset: 0 }))
+      const batches = new PartitionFetcher(cluster.client, positions).batches()
+      await batches.next()
+      cluster.simulation.network.cut('client', 'broker-2')
+      await expect(Promise.race([batches.next(), cluster.pause(30_000)])).rejects.toThrow('broker-2')
+    }))
+
+  test('a client that may not choose its brokers sends the next batch to its successor', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [cluster.nodes])
+      const route = (nodeId = 2) => ({ host: `broker-${nodeId}`, port: 9092 })
+      const world = new SimulatedHost(cluster.simulation, 'service').boot()
+      const client = new KafkaClient({ bootstrap: [route()], world, route })
+      await client.requireTopic('t')
+      const producer = new Producer(client)
+      await producer.submit('t', 0, [record('before')])
+      silence(cluster, 1)
+      cluster.simulation.network.cut('service', 'broker-1')
+      await expect(producer.submit('t', 0, [record('unanswered')])).rejects.toThrow('no answer')
+      await producer.submit('t', 0, [record('after')])
+    }))
+
+  test('a producer and a fetcher fail soon after one timeout if no broker answers', () =>
     SimulatedCluster.play(async cluster => {
       const { clock, timeoutMs } = cluster.client
       const beganMs = clock.mono()

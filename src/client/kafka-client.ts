@@ -27,7 +27,7 @@ export interface ClientOptions {
   clientId?: string
   /**
    * The maximum time to wait for one response, and also the maximum time for all attempts of a request
-   * together.
+   * together. If one broker of a cluster has gone silent, its successor gets this time again.
    */
   timeoutMs?: number
   /** Whether the client also retries if its very first connection is refused, as by a broker that starts. */
@@ -117,6 +117,8 @@ export class KafkaClient {
   clone(): KafkaClient {
     const clone = new KafkaClient({ ...this.#options, bootstrap: this.#addresses(), login: this.#login })
     clone.#hasConnected = this.#hasConnected
+    clone.#members = this.#members
+    clone.view.clusterId = this.view.clusterId
     return clone
   }
 
@@ -252,28 +254,18 @@ export class KafkaClient {
   }
 
   retry<T>(attempt: () => Promise<T>): Promise<T> {
-    return retrying(this.clock, this.timeoutMs, attempt, error => {
+    return retrying(this.pauses(), attempt, error => {
       const mayBeCutOff = error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)
       if (mayBeCutOff && !this.#options.route) this.refresh([]).catch(() => {})
     })
   }
 
   /**
-   * Returns whether an idempotent request may succeed if it is sent again after this error. A timeout counts
-   * as temporary if a broker of the cluster answers now. `refresh` then asks that one for the successor.
-   */
-  async mayRetry(error: unknown): Promise<boolean> {
-    const { clusterId } = this.view
-    const isSilence = error instanceof ConnectionError && error.code === 'ETIMEDOUT'
-    if (isSilence && clusterId !== null && (await this.#preferAnotherBroker(clusterId))) return true
-    return isTemporary(error)
-  }
-
-  /**
    * Returns the pauses for a retry loop of the caller. After the client's timeout there are no more pauses.
    */
   pauses(): Backoff {
-    return new Backoff(this.clock, this.timeoutMs)
+    const isClusterUp = async () => this.#members.length > 1 && this.#preferAnotherBroker(this.view.clusterId)
+    return new Backoff(this.clock, this.timeoutMs, isClusterUp)
   }
 
   /**
@@ -383,8 +375,8 @@ export class KafkaClient {
   }
 
   /**
+   * Looks for a broker of the same cluster that knows a controller, and returns whether `toAny` now has one.
    * A broker that is cut off from the others still answers, but knows no controller, leaders or coordinators.
-   * Looks for one of the same cluster that knows a controller, and returns whether `toAny` now has one.
    */
   async #preferAnotherBroker(clusterId: string | null): Promise<boolean> {
     if (this.#options.route) return false
@@ -411,6 +403,7 @@ export class KafkaClient {
     // `toAny` must not find this connection later.
     if (answer.clusterId !== clusterId) connection.close()
     if (!connection.isOpen || answer.controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
+    this.view.update(answer)
     return connection
   }
 

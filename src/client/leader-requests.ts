@@ -8,7 +8,7 @@ import type { BrokerConnection } from './broker-connection.ts'
 import { ConnectionError } from './connection-error.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { isTemporary } from './retry.ts'
+import { isSilence, isTemporary } from './retry.ts'
 import { type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 /** The result for a partition, or the error. */
@@ -41,9 +41,10 @@ export async function sendToLeaders<Item extends TopicPartition, Response>(
     )
     open = open.filter(item => {
       const outcome = outcomes.get(item)
-      return isTemporary(outcome) && !isLost(client, item, outcome)
+      return (isTemporary(outcome) || isSilence(outcome)) && !isLost(client, item, outcome)
     })
-    if (open.length === 0 || !(await pauses.next())) break
+    const errors = open.map(item => outcomes.get(item))
+    if (open.length === 0 || !(await pauses.after(errors.find(isSilence) ?? errors[0]))) break
   }
   return items.map(item => {
     const outcome = outcomes.get(item)

@@ -9,7 +9,7 @@
  */
 
 import { isError } from '../base/built-ins.ts'
-import { addToList } from '../base/collections/maps.ts'
+import { addToList, ensureEntry } from '../base/collections/maps.ts'
 import type { DecompressionBudget } from '../protocol/decompressor.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
@@ -22,7 +22,7 @@ import { type FetchedRecord, readFetched } from './fetched-records.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isLost } from './leader-requests.ts'
 import { type Isolation, isolationLevel, OffsetSpec, requireOffsets } from './offsets.ts'
-import type { Backoff } from './retry.ts'
+import { type Backoff, isSilence, isTemporary } from './retry.ts'
 import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 export interface ReadPosition extends TopicPartition {
@@ -116,6 +116,8 @@ export class PartitionFetcher {
       if (this.#isStopped) throw new Error('the reader has stopped')
     },
   }
+  /** The pauses for each broker that has gone silent. The responses of the others must not restart them. */
+  readonly #silences = new Map<number, Backoff>()
   #responseBytes = 0
   #decompressedBytes = 0
   #pauses: Backoff | undefined
@@ -242,7 +244,14 @@ export class PartitionFetcher {
     }
   }
 
-  async *#take({ asked, answer }: Arrival): AsyncGenerator<ReadBatch, void> {
+  async *#take({ source, asked, answer }: Arrival): AsyncGenerator<ReadBatch, void> {
+    if (isSilence(answer))
+      return this.#recover(
+        answer,
+        asked,
+        ensureEntry(this.#silences, source, () => this.#client.pauses()),
+      )
+    this.#silences.delete(source)
     const failure = isError(answer) ? answer : errorOf(answer.errorCode)
     if (failure) return this.#recover(failure, asked)
     let isWell = true
@@ -324,11 +333,13 @@ export class PartitionFetcher {
    * Waits before a retry, and updates the leaders. Throws the error if a retry cannot help, or if the timeout
    * has passed.
    */
-  async #recover(error: Error, asked: readonly Progress[]): Promise<void> {
+  async #recover(error: Error, asked: readonly Progress[], pauses?: Backoff): Promise<void> {
     if (this.#isStopped) return
-    const mayHeal = error instanceof KafkaError ? error.isRetriable : await this.#client.mayRetry(error)
-    this.#pauses ??= this.#client.pauses()
-    if (!mayHeal || !(await this.#pauses.next())) throw error
+    const isRetriable = error instanceof KafkaError ? error.isRetriable : isTemporary(error)
+    if (!pauses) this.#pauses ??= this.#client.pauses()
+    const mayRetry = await (pauses ?? this.#pauses!).after(error, isRetriable)
+    if (this.#isStopped) return
+    if (!mayRetry) throw error
     for (const one of asked) one.replica = -1
     this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()

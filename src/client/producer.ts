@@ -4,9 +4,9 @@
  * There is no linger time. Records added in one turn of the event loop are sent at the end of the turn.
  * Records added while a batch is in flight form the next batch.
  *
- * A failed batch is retried until the client's timeout, if necessary with a new leader. With `send`, this time
- * begins at the first failure, because it takes as long to notice a silent leader. With acks=all, the broker
- * recognizes a repeated batch by its producer id and sequence number (KIP-98), so no record is stored twice.
+ * A failed batch is retried until the client's timeout, if necessary with a new leader. With acks=all, the
+ * broker recognizes a repeated batch by its producer id and sequence number (KIP-98), so no record is stored
+ * twice.
  *
  * A producer is used in one of two ways. With `send`, the first error that is not retried is final: `send`
  * and `flush` throw it from then on. With `submit`, independent callers share batches, and an error fails
@@ -23,6 +23,7 @@ import { ConnectionError } from './connection-error.ts'
 import { requireSuccess, topicErrorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { partitionOfKey } from './murmur2.ts'
+import { isTemporary } from './retry.ts'
 import { topicPartitionKey } from './topic-partition.ts'
 
 export interface OutgoingRecord {
@@ -321,7 +322,7 @@ export class Producer {
 
   async #deliver(batch: Batch): Promise<number> {
     const { topic, partition } = batch.queue
-    let pauses = batch.isSubmitted ? this.#client.pauses() : undefined
+    const pauses = this.#client.pauses()
     for (;;) {
       try {
         const baseOffset = await this.#sendOnce(batch)
@@ -330,20 +331,13 @@ export class Producer {
       } catch (error) {
         // If no time is left, the next batch must look for the leader's successor.
         if (error instanceof ConnectionError) this.#client.view.forgetLeader(topic, partition)
-        pauses ??= this.#client.pauses()
-        if (!(await this.#mayTryAgain(error)) || this.#isGone(batch) || !(await pauses.next())) throw error
+        // A new topic may not be known to all brokers yet.
+        const isRetriable = error instanceof KafkaError ? error.isRetriable : isTemporary(error)
+        const isFinal = this.#options.onlyAt !== undefined || this.#isGone(batch)
+        if (isFinal || !(await pauses.after(error, isRetriable))) throw error
         await this.#client.refresh([topic])
       }
     }
-  }
-
-  /**
-   * Returns whether to retry a batch after this error. A batch is also retried if its result is unknown
-   * because the connection was lost, or if a new topic is not known to all brokers yet.
-   */
-  async #mayTryAgain(error: unknown): Promise<boolean> {
-    if (this.#options.onlyAt !== undefined) return false
-    return error instanceof KafkaError ? error.isRetriable : this.#client.mayRetry(error)
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Retries operations that may soon succeed, until a timeout. */
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
+import { formatAddress } from '../base/network.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { ConnectionError } from './connection-error.ts'
 
@@ -17,28 +18,31 @@ export function isTemporary(error: unknown): boolean {
   return error instanceof KafkaError && error.isRetriable && !final.has(error.error)
 }
 
+/** Returns whether a broker has not answered in time. */
+export function isSilence(error: unknown): error is ConnectionError {
+  return error instanceof ConnectionError && error.code === 'ETIMEDOUT'
+}
+
 /** Returns whether a broker has answered, with an error that another attempt would get too. */
 export function isFinalResponse(error: unknown): boolean {
   return error instanceof KafkaError && !isTemporary(error)
 }
 
 /**
- * Calls `attempt` until it succeeds. After a temporary error, `attempt` is called again, unless `timeoutMs`
- * has passed. Any other error is thrown immediately. `failed` sees each error.
+ * Calls `attempt` until it succeeds. After a temporary error, `attempt` is called again, as long as there are
+ * pauses. Any other error is thrown immediately. `failed` sees each error.
  */
 export async function retrying<T>(
-  clock: Clock,
-  timeoutMs: number,
+  pauses: Backoff,
   attempt: () => Promise<T>,
   failed?: (error: unknown) => void,
 ): Promise<T> {
-  const pauses = new Backoff(clock, timeoutMs)
   for (;;) {
     try {
       return await attempt()
     } catch (error) {
       failed?.(error)
-      if (!isTemporary(error) || !(await pauses.next())) throw error
+      if (!(await pauses.after(error))) throw error
     }
   }
 }
@@ -48,12 +52,34 @@ export async function retrying<T>(
  */
 export class Backoff {
   readonly #clock: Clock
-  readonly #deadline: number
+  readonly #timeoutMs: number
+  readonly #isClusterUp: () => Promise<boolean>
+  /** The addresses of the brokers that have not answered. */
+  readonly #silent = new Set<string>()
+  #deadline: number
   #retries = 0
 
-  constructor(clock: Clock, timeoutMs: number) {
+  /** `isClusterUp` returns whether a broker that has gone silent can have a successor. */
+  constructor(clock: Clock, timeoutMs: number, isClusterUp = async () => false) {
     this.#clock = clock
+    this.#timeoutMs = timeoutMs
+    this.#isClusterUp = isClusterUp
     this.#deadline = clock.mono() + timeoutMs
+  }
+
+  /**
+   * Like `next`, but returns false at once if another attempt would not help. It takes a whole timeout to
+   * notice a silent broker. So the timeout then begins again, once for each broker.
+   */
+  async after(error: unknown, isRetriable = isTemporary(error)): Promise<boolean> {
+    if (isSilence(error) && !this.#silent.has(formatAddress(error.address))) {
+      this.#silent.add(formatAddress(error.address))
+      if (await this.#isClusterUp()) {
+        this.#deadline = this.#clock.mono() + this.#timeoutMs
+        return true
+      }
+    }
+    return isRetriable && this.next()
   }
 
   /**

@@ -18,7 +18,10 @@ export interface ConnectOptions {
   brokers: readonly string[]
   /** The name by which the brokers know this client in logs and quotas. The default is `loggerhead`. */
   clientId?: string
-  /** The time to wait for a response, retries included, in milliseconds. The default is 10 seconds. */
+  /**
+   * The time to wait for a response, retries included, in milliseconds. The default is 10 seconds. If one
+   * broker of a cluster has gone silent, its successor gets this time again.
+   */
   timeoutMs?: number
   /** Encrypts the connections. With `true`, the client trusts the authorities of the operating system. */
   tls?: boolean | TlsOptions

@@ -305,23 +305,26 @@ test('a member whose session has expired joins again', () =>
     await fixture.confirm(1)
   }))
 
-test('a worker whose group was deleted in its absence does not run the finished jobs again', () =>
-  play(async (fixture, cluster) => {
-    await fixture.work(() => {}, { from: 'end' })
-    await cluster.deleteTopic('jobs')
-    await cluster.createTopic('jobs', [[1]])
-    await fixture.add(['finished'])
-    await fixture.confirm(1)
-    cluster.simulation.network.cut('worker', 'broker-1')
-    await cluster.pause(60_000)
-    const { results } = await cluster.client.ask(DeleteGroups, { groupsNames: ['g'] })
-    expect(results).toMatchObject([{ errorCode: 0 }])
-    cluster.simulation.network.heal()
-    await cluster.pause(30_000)
-    await fixture.add(['new'])
-    await fixture.confirm(2)
-    expect(fixture.calls).toEqual(['finished#1', 'new#1'])
-  }))
+test.each([undefined, 'end'] as const)(
+  'a worker with from: %s repeats no job if its group is deleted in its absence',
+  from =>
+    play(async (fixture, cluster) => {
+      await fixture.work(() => {}, { from })
+      await cluster.deleteTopic('jobs')
+      await cluster.createTopic('jobs', [[1]])
+      await fixture.add(['finished'])
+      await fixture.confirm(1)
+      cluster.simulation.network.cut('worker', 'broker-1')
+      await cluster.pause(60_000)
+      const { results } = await cluster.client.ask(DeleteGroups, { groupsNames: ['g'] })
+      expect(results).toMatchObject([{ errorCode: 0 }])
+      cluster.simulation.network.heal()
+      await cluster.pause(30_000)
+      await fixture.add(['new'])
+      await fixture.confirm(2)
+      expect(fixture.calls).toEqual(['finished#1', 'new#1'])
+    }),
+)
 
 test('in a group that forbids renewals, a job is aborted when about half of its lock is over', () =>
   play(async (fixture, cluster) => {

@@ -16,13 +16,7 @@ import type { KafkaClient } from '../kafka-client.ts'
 import { isFinalResponse } from '../retry.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
-import {
-  configureShareGroup,
-  ISOLATION,
-  OFFSET_RESET,
-  requireShareTopics,
-  settingsOf,
-} from '../share/share-start.ts'
+import { configureShareGroup, ISOLATION, requireShareTopics } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -40,8 +34,8 @@ export interface WorkerOptions {
   /**
    * Where the group begins in a topic that it has never read. This changes the group's setting
    * `share.auto.offset.reset` if it differs, which needs the right ALTER_CONFIGS on the group. By default,
-   * a new group begins at the end. On Loggerhead, a topic that is created again while the worker runs is always
-   * read from its start.
+   * a new group begins at the end. On Loggerhead, a topic that is created again while the worker runs is
+   * always read from its start.
    */
   from?: 'start' | 'end' | undefined
   /**
@@ -154,7 +148,7 @@ class JobRunner implements Worker {
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
-      preparing: hasRejoined => this.#restoreSettings(hasRejoined),
+      restoring: () => this.#restoreSettings(),
       failed: onError,
       ...(confirmed && { confirmed }),
     })
@@ -198,28 +192,18 @@ class JobRunner implements Worker {
    * twice. Only scheduled jobs make a refusal an error.
    */
   async #skipAbortedJobs(): Promise<void> {
-    this.#isolationError = await refusalOf(this.#setDefault(ISOLATION, 'read_committed'))
+    const { group, topics, config = {} } = this.#options
+    if (ISOLATION in config) return
+    const defaults = { group, topics, config: { [ISOLATION]: 'read_committed' }, keepsChosen: true }
+    this.#isolationError = await refusalOf(configureShareGroup(this.#client, defaults))
   }
 
-  /** Changes a setting for which neither the options nor the group have a value. */
-  async #setDefault(name: string, value: string): Promise<void> {
-    const { group, topics } = this.#options
-    if (name in settingsOf(this.#options)) return
-    const defaults = { group, topics, config: { [name]: value } }
-    await configureShareGroup(this.#client, defaults, { keepsChosen: true })
-  }
-
-  /**
-   * Runs before the first fetch from a topic that was created again. After a reset, which also ends the
-   * membership, the options count as they do at the start. Otherwise an operator's later values stay.
-   */
-  async #restoreSettings(hasRejoined: boolean): Promise<void> {
+  /** After a reset, the options count as they do at the start. */
+  async #restoreSettings(): Promise<void> {
     await this.#client.refresh(this.#options.topics)
     const [refusal] = await Promise.all([
-      refusalOf(configureShareGroup(this.#client, this.#options, { keepsChosen: !hasRejoined })),
+      refusalOf(configureShareGroup(this.#client, this.#options)),
       this.#skipAbortedJobs(),
-      // Unlike Loggerhead, Apache Kafka would skip the jobs that the new topic has by now.
-      refusalOf(this.#setDefault(OFFSET_RESET, 'earliest')),
     ])
     if (refusal && !this.#closing) this.#options.onError(refusal)
   }

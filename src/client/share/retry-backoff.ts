@@ -7,6 +7,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ConnectionError } from '../connection-error.ts'
+import { isSilence } from '../retry.ts'
 
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1_000
@@ -15,7 +16,7 @@ const PATIENCE_MS = 5_000
 const REPORT_EVERY_MS = 30_000
 
 export function isRetriableShareError(error: unknown): boolean {
-  if (error instanceof ConnectionError) return error.isTemporary || error.code === 'ETIMEDOUT'
+  if (error instanceof ConnectionError) return error.isTemporary || isSilence(error)
   return error instanceof KafkaError && error.isRetriable
 }
 

@@ -28,7 +28,7 @@ import { type FetchLimits, ShareSessionHandler } from './share-session-handler.t
 export interface ShareConsumerOptions
   extends DeliveryEvents,
     FetchLimits,
-    Pick<ShareMemberOptions, 'preparing'> {
+    Pick<ShareMemberOptions, 'restoring'> {
   readonly group: string
   readonly topics: readonly string[]
   /** Whether the consumer renews locks by itself, which is the default. Otherwise they expire. */
@@ -75,7 +75,7 @@ export class ShareConsumer {
   #refuseStart: ((error: Error) => void) | undefined
 
   constructor(client: KafkaClient, options: ShareConsumerOptions) {
-    const { group, topics, preparing } = options
+    const { group, topics, restoring } = options
     this.memberId = newUuid(client.random)
     this.#client = client
     this.#clock = client.clock
@@ -91,7 +91,7 @@ export class ShareConsumer {
       topics,
       memberId: this.memberId,
       assigned,
-      preparing,
+      restoring,
       failed,
     })
   }

@@ -22,10 +22,10 @@ export interface ShareMemberOptions {
   /** Called with the first assignment after each join, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
   /**
-   * Called before `assigned`, which waits for it, if a topic was created since `join`. If it rejects, the next
-   * heartbeat calls it again. `hasRejoined` says whether the group may be a new one too.
+   * Called if the coordinator has forgotten the member and its topics are new, as after a reset. `assigned`
+   * waits for it. If it rejects, the next heartbeat calls it again.
    */
-  preparing?: ((hasRejoined: boolean) => Promise<void>) | undefined
+  restoring?: (() => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }
@@ -82,7 +82,7 @@ export class ShareMember {
     const assignment = answer.assignment?.topicPartitions
     if (!assignment || JSON.stringify(assignment) === this.#assignment) return
     const created = assignment.filter(({ topicId }) => !this.#knownTopicIds.has(topicId))
-    if (created.length > 0 && !this.#isLeaving) await this.#options.preparing?.(this.#hasRejoined)
+    if (this.#hasRejoined && created.length > 0 && !this.#isLeaving) await this.#options.restoring?.()
     for (const { topicId } of created) this.#knownTopicIds.add(topicId)
     if (assignment.length > 0) this.#hasRejoined = false
     this.#assignment = JSON.stringify(assignment)

@@ -8,13 +8,7 @@
 import { waitAtMost } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
-import {
-  type AdminConfigChange,
-  type AdminConfigResource,
-  alterConfigs,
-  type ConfigValue,
-  describeConfigs,
-} from '../admin/configs.ts'
+import { type AdminConfigChange, alterConfigs, type ConfigValue, describeConfigs } from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isFinalResponse } from '../retry.ts'
 
@@ -33,7 +27,12 @@ export interface ShareStart {
   readonly allowCreate: boolean
 }
 
-type GroupSettings = Omit<ShareStart, 'allowCreate'>
+interface GroupSettings extends Omit<ShareStart, 'allowCreate'> {
+  /** Whether the values are only defaults, so that any value of the group's own will do. */
+  readonly keepsChosen?: boolean
+}
+
+type WantedSetting = AdminConfigChange & { readonly keepsChosen: boolean }
 
 export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<void> {
   await requireShareTopics(client, start)
@@ -55,51 +54,36 @@ export async function requireShareTopics(
   for (const topic of topics) await requireNamedTopic(client, topic, allowCreate)
 }
 
-/** Returns the values that a member wants, by the names of the settings. */
-export function settingsOf({ from, config }: GroupSettings): NonNullable<ShareStart['config']> {
-  return { ...config, ...(from && { [OFFSET_RESET]: resets[from] }) }
-}
-
-/**
- * Changes the group's settings, and waits until the leaders in the client's view have them. With
- * `keepsChosen`, a setting for which the group has a value of its own stays as it is.
- */
+/** Changes the group's settings, and waits until the leaders in the client's view have them. */
 export async function configureShareGroup(
   client: KafkaClient,
-  settings: GroupSettings,
-  { keepsChosen = false } = {},
+  { group, topics, from, config, keepsChosen = false }: GroupSettings,
 ): Promise<void> {
-  const { group, topics } = settings
-  const given = Object.entries(settingsOf(settings))
-  if (given.length === 0) return
-  const names = given.map(([name]) => name)
-  const present = await retryPastSilence(client, () => describeConfigs(client, resourceOf(group), names))
-    // A member that may not read the settings tries to change them, and so learns which right it lacks.
-    .catch(error => (isFinalResponse(error) ? [] : Promise.reject(error)))
-  const wanted = given.map(([name, value]): AdminConfigChange => {
-    const kept = keepsChosen ? present.find(one => one.name === name && isChosen(one)) : undefined
-    return { operation: 'set', name, value: kept?.value ?? String(value) }
-  })
-  await store(client, group, wanted, present)
+  const wanted = Object.entries({ ...config, ...(from && { [OFFSET_RESET]: resets[from] }) }).map(
+    ([name, value]): WantedSetting => ({ operation: 'set', name, value: String(value), keepsChosen }),
+  )
+  if (wanted.length === 0) return
+  await store(client, group, wanted)
   const partitions = topics.flatMap(topic => client.view.topics.get(topic)?.partitions ?? [])
   const leaders = new Set(partitions.map(({ leader }) => leader).filter(leader => leader >= 0))
   await Promise.all(Array.from(leaders, leader => awaitSettingsAt(client, leader, group, wanted)))
 }
 
-async function store(
-  client: KafkaClient,
-  group: string,
-  wanted: readonly AdminConfigChange[],
-  present: readonly ConfigValue[],
-): Promise<void> {
-  // Members have defaults of their own for two settings. So if the member may, it stores these even if the
-  // broker's default is equal: they then count as chosen.
+async function store(client: KafkaClient, group: string, wanted: readonly WantedSetting[]): Promise<void> {
+  const present = await client
+    .retry(() => describe(client, group, wanted))
+    // A member that may not read the settings tries to change them, and so learns which right it lacks.
+    .catch(error => (isFinalResponse(error) ? [] : Promise.reject(error)))
+  // Other members, and the health check, ask whether somebody has chosen these two. So if the member may, it
+  // stores them even if the broker's default is equal.
   const settled = present.filter(one => isChosen(one) || ![OFFSET_RESET, ISOLATION].includes(one.name))
   const changes = missingIn(settled, wanted)
   if (changes.length === 0) return
-  await retryPastSilence(client, () => alter(client, group, changes)).catch(error => {
-    if (!isFinalResponse(error) || missingIn(present, wanted).length > 0) throw error
-  })
+  await client
+    .retry(() => alter(client, group, changes))
+    .catch(error => {
+      if (!isFinalResponse(error) || missingIn(present, wanted).length > 0) throw error
+    })
 }
 
 /**
@@ -110,28 +94,16 @@ async function awaitSettingsAt(
   client: KafkaClient,
   leader: number,
   group: string,
-  wanted: readonly AdminConfigChange[],
+  wanted: readonly WantedSetting[],
 ): Promise<void> {
-  const names = wanted.map(({ name }) => name)
   const pauses = client.pauses()
   do {
-    const read = describeConfigs(client, resourceOf(group), names, leader)
+    const read = describe(client, group, wanted, leader)
     const shown = await waitAtMost(client.clock, client.timeoutMs, read, 'share-settings').catch(() => {})
     if (shown === undefined || missingIn(shown, wanted).length === 0) return
   } while (await pauses.next())
   const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member has set other values`
   throw new KafkaError('REQUEST_TIMED_OUT', text)
-}
-
-/** Repeats a request for the controller. The timeout begins after the first failure, which may take as long. */
-async function retryPastSilence<T>(client: KafkaClient, attempt: () => Promise<T>): Promise<T> {
-  try {
-    return await attempt()
-  } catch (error) {
-    if (!(await client.mayRetry(error))) throw error
-    await client.refresh([])
-    return client.retry(attempt)
-  }
 }
 
 /** Waits for a topic as `KafkaClient.requireTopic` does. If it is missing, the error has its name. */
@@ -153,7 +125,7 @@ async function alter(
   group: string,
   changes: readonly AdminConfigChange[],
 ): Promise<void> {
-  const error = await alterConfigs(client, resourceOf(group), changes)
+  const error = await alterConfigs(client, { type: 'group', name: group }, changes)
   if (!error) return
   const remedy =
     'allow this user ALTER_CONFIGS on the group, or DESCRIBE_CONFIGS after somebody else has set it'
@@ -161,22 +133,20 @@ async function alter(
   throw new KafkaError(error.error, `cannot set ${textOf(changes)} for the group ${group}: ${reason}`)
 }
 
-function resourceOf(group: string): AdminConfigResource {
-  return { type: 'group', name: group }
+function describe(client: KafkaClient, group: string, wanted: readonly WantedSetting[], nodeId?: number) {
+  const names = wanted.map(({ name }) => name)
+  return describeConfigs(client, { type: 'group', name: group }, names, nodeId)
 }
 
 function isChosen({ source }: ConfigValue): boolean {
   return source === 'group'
 }
 
-function missingIn(
-  settings: readonly ConfigValue[],
-  wanted: readonly AdminConfigChange[],
-): AdminConfigChange[] {
-  return wanted.filter(
-    ({ name, value }) =>
-      !settings.some(one => one.name === name && canonical(one.value) === canonical(value)),
-  )
+function missingIn(settings: readonly ConfigValue[], wanted: readonly WantedSetting[]): WantedSetting[] {
+  return wanted.filter(({ name, value, keepsChosen }) => {
+    const one = settings.find(setting => setting.name === name)
+    return !one || !((keepsChosen && isChosen(one)) || canonical(one.value) === canonical(value))
+  })
 }
 
 /** Brokers show `TRUE` as `true`, and `07` as `7`. */

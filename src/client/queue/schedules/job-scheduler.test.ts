@@ -347,8 +347,7 @@ test('a queue finds the successor of a leader that has gone silent', () =>
     async (fixture, queue) => {
       await queue.add({ value: 'before' })
       fixture.cutOff(1, 'producer')
-      await expect(queue.add({ value: 'unanswered' })).rejects.toThrow('no answer')
-      await queue.add({ value: 'after' })
+      expect(await queue.add({ value: 'after' })).toEqual({ partition: 0, offset: 1 })
     },
     { brokers: 3 },
   ))

@@ -7,7 +7,7 @@
  * - Only a call that `creates` a worker creates the topic.
  */
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { retrying } from '../../../client/retry.ts'
+import { Backoff, retrying } from '../../../client/retry.ts'
 import { rethrowAsNotApplied } from '../../../protocol/call-error.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { apiError } from '../../api/failure.ts'
@@ -98,7 +98,8 @@ async function countPartitions({ host }: Bus, creates: boolean): Promise<number>
       if (!(error instanceof KafkaError && error.error === 'REPLICA_NOT_AVAILABLE')) throw error
     })
   // The controller may be changing, as it does just after the start of a cluster.
-  if (creates && !host.unchecked.findTopic(stateTopic.name)) await retrying(host.clock, CREATION_MS, create)
+  if (creates && !host.unchecked.findTopic(stateTopic.name))
+    await retrying(new Backoff(host.clock, CREATION_MS), create)
   return host.unchecked.findTopic(stateTopic.name)?.partitions.length ?? 0
 }
 
