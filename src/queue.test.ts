@@ -1,6 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../test/support/clients/command-line.ts'
+import { NodeClock } from './base/node/node-clock.ts'
+import { NodeNetwork } from './base/node/node-network.ts'
+import { NodeRandom } from './base/node/node-random.ts'
+import { errorOf } from './client/error-response.ts'
+import { KafkaClient } from './client/kafka-client.ts'
+import { fetchShareOffsets } from './client/share/share-offsets.ts'
 import { createBroker, createCluster } from './index.ts'
+import { ShareGroupHeartbeat } from './protocol/messages/share-group-heartbeat.ts'
 import { type Job, openQueue, work } from './queue.ts'
 
 const group = { group: 'mailer', topics: ['mails'], from: 'start' } as const
@@ -165,6 +172,64 @@ test.each([undefined, 'end'] as const)(
     await expect.poll(() => seen, { timeout: 20_000 }).toEqual(['new'])
   },
 )
+
+test('a new worker does not skip the jobs since a full reset while an older one runs', async () => {
+  await using broker = await createBroker({ topics: ['mails'] })
+  const values: string[] = []
+  const start = () =>
+    work({ brokers: [broker.address], ...group, from: 'end' }, job => values.push(String(job.value)))
+  const resetAndAdd = async (value: string) => {
+    await broker.reset()
+    await broker.produce('mails', { value })
+  }
+  const older = await start()
+  await resetAndAdd('awaited')
+  const newer = await start()
+  await broker.waitForNoLag('mailer')
+  await resetAndAdd('old')
+  await Promise.all([older.close(), newer.close()])
+  await using _last = await start()
+  await broker.waitForNoLag('mailer')
+  expect(values).toEqual(['awaited'])
+})
+
+test('a worker gets the jobs of a broker that has restarted without its data', {
+  tags: ['system'],
+}, async () => {
+  const options = { topics: ['mails'], config: { 'group.share.heartbeat.interval.ms': 500 } }
+  await using first = await createBroker(options)
+  const values: string[] = []
+  const settings = { brokers: [first.address], ...group, from: 'end', onError() {} } as const
+  const worker = await work(settings, job => values.push(String(job.value)))
+  await first.close()
+  await using second = await createBroker({ ...options, port: first.port })
+  await using _worker = worker
+  await second.produce('mails', { value: 'mail' })
+  await expect.poll(() => values, { timeout: 20_000 }).toEqual(['mail'])
+})
+
+test('only a member that may read a topic can make its group begin at the start', async () => {
+  const acls = [
+    { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
+    { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'read' },
+    { principal: 'User:ANONYMOUS', topic: 'letters', allow: 'describe' },
+  ] as const
+  const topics = ['letters', 'mails']
+  await using broker = await createBroker({ topics, apply: { acls }, config: AUTHORIZER })
+  const world = { clock: new NodeClock(), network: new NodeNetwork(), random: new NodeRandom() }
+  const client = new KafkaClient({ bootstrap: [{ host: '127.0.0.1', port: broker.port }], world })
+  onTestFinished(() => client.close())
+  const join = { groupId: 'mailer', memberId: 'a', memberEpoch: 0, subscribedTopicNames: topics }
+  await client.askCoordinator(
+    'mailer',
+    ShareGroupHeartbeat,
+    { ...join, knownTopicIds: [] },
+    ({ errorCode }) => errorOf(errorCode),
+  )
+  await expect.poll(() => fetchShareOffsets(client, 'mailer')).toHaveLength(2)
+  const starts = (await fetchShareOffsets(client, 'mailer')).map(({ topic, offset }) => [topic, offset])
+  expect(Object.fromEntries(starts)).toEqual({ letters: -1, mails: 0 })
+})
 
 test('a worker restores its settings although the first attempts fail, and a topic disappears', {
   tags: ['system'],

@@ -6,15 +6,22 @@
  * A fetch does not name its group, so it counts for the members with its client id. This file keeps the last
  * fetch and the last join of each connection, as long as the connection is open. Where the broker assigns, a
  * member joins in this sense whenever it reports other partitions than before.
+ *
+ * It also keeps the topics for which members of share groups wait. A full reset deletes their groups, and the
+ * records that arrive before they notice it must not count as old ones.
  */
 
 import type { ConsumerObserver } from '../broker/dispatch/broker-context.ts'
 import type { FetchSessionPartition } from '../broker/fetching/fetch-sessions.ts'
 import type { RequestContext } from '../broker/requests/request-context.ts'
 import type { ClientSession } from '../broker/requests/session.ts'
+import { JOIN_EPOCH, LEAVE_EPOCH } from '../coordinator/groups/heartbeat/members.ts'
+import type { ShareHeartbeat } from '../coordinator/groups/share/share-group.ts'
 
 interface Activity {
   join?: { readonly groupId: string; readonly owned?: string; readonly at: number }
+  /** The id of each subscribed topic when the member joined. Undefined if it did not exist. */
+  share?: { readonly groupId: string; readonly topicIds: ReadonlyMap<string, string | undefined> } | undefined
   fetch?: {
     readonly clientId: string
     readonly partitions: readonly FetchSessionPartition[]
@@ -39,6 +46,24 @@ export class ConsumerActivity implements ConsumerObserver {
     // Some clients list their partitions in each heartbeat.
     if (join?.groupId === groupId && join.owned === text) return
     activity.join = { groupId, owned: text, at: ++this.#sequence }
+  }
+
+  onShareHeartbeat({ session, broker }: RequestContext, request: ShareHeartbeat): void {
+    const { groupId, memberEpoch, subscribedTopicNames: names } = request
+    const activity = this.#activityOf(session)
+    if (memberEpoch === LEAVE_EPOCH) activity.share = undefined
+    else if (names && (memberEpoch === JOIN_EPOCH || !activity.share)) {
+      const topicIds = new Map(names.map(name => [name, broker.cluster.metadata.findTopic(name)?.topicId]))
+      activity.share = { groupId, topicIds }
+    }
+  }
+
+  outdatedTopicsOf({ broker }: RequestContext, groupId: string): Set<string> {
+    const names = new Set<string>()
+    for (const { share } of this.#connections.values())
+      for (const [name, topicId] of share?.groupId === groupId ? share.topicIds : [])
+        if (broker.cluster.metadata.findTopic(name)?.topicId !== topicId) names.add(name)
+    return names
   }
 
   onFetch({ session, clientId }: RequestContext, partitions: readonly FetchSessionPartition[]): void {

@@ -9,6 +9,7 @@ import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Certificates } from '../../certificates/certificates.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import type { ShareHeartbeat } from '../../coordinator/groups/share/share-group.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
 import type { KafkaRelease } from '../../protocol/kafka-releases.ts'
@@ -122,6 +123,10 @@ export interface ConsumerObserver {
   onJoin(context: RequestContext, groupId: string): void
   /** Receives the partitions or the active tasks that a member says it owns. Null means "as before". */
   onHeartbeat(context: RequestContext, groupId: string, owned: object | null): void
+  /** Receives each heartbeat that a share group has accepted. */
+  onShareHeartbeat(context: RequestContext, request: ShareHeartbeat): void
+  /** Returns the topics that were created since a connected member of a share group subscribed to them. */
+  outdatedTopicsOf(context: RequestContext, groupId: string): ReadonlySet<string>
   /** Receives all partitions of a fetch, also those that only its session names. */
   onFetch(context: RequestContext, partitions: readonly FetchSessionPartition[]): void
 }

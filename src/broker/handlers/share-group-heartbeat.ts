@@ -2,10 +2,15 @@
  * ShareGroupHeartbeat: lets a member join a share group, stay in it and leave it, and returns the partitions
  * from which it shall fetch (KIP-932).
  */
+import { JOIN_EPOCH } from '../../coordinator/groups/heartbeat/members.ts'
+import type { ShareHeartbeat } from '../../coordinator/groups/share/share-group.ts'
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
+import { AclOperation } from '../../security/acl.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { heartbeatErrorOf, heartbeatRoundTripOf, requireHeartbeatRights } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
+import { isAllowedOnTopic } from '../requests/access.ts'
 
 export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
   versions: [1, 1],
@@ -14,10 +19,35 @@ export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
   async handle(request, context) {
     try {
       requireHeartbeatRights(context, 'share', request.subscribedTopicNames ?? [])
-      const client = { ...groupContextOf(context), roundTripMs: heartbeatRoundTripOf(context) }
-      return await context.broker.groups.shareHeartbeat(request, client)
+      const { groups, consumerObserver } = context.broker
+      const response = await groups.shareHeartbeat(request, {
+        ...groupContextOf(context),
+        roundTripMs: heartbeatRoundTripOf(context),
+        awaitedTopics: findAwaitedTopics(request, context),
+      })
+      consumerObserver?.onShareHeartbeat(context, request)
+      return response
     } catch (error) {
       return { memberEpoch: 0, heartbeatIntervalMs: 0, ...heartbeatErrorOf(error, request, context) }
     }
   },
 })
+
+/**
+ * Returns the topics of a join that a running member of the group has not seen yet. A member can tell which
+ * ones it knows, and an embedded broker knows that of all members that have outlived a reset.
+ */
+function findAwaitedTopics(request: ShareHeartbeat, context: HandlerContext): string[] {
+  const { groupId, memberEpoch, subscribedTopicNames, knownTopicIds } = request
+  if (memberEpoch !== JOIN_EPOCH) return []
+  const { cluster, consumerObserver } = context.broker
+  const known = knownTopicIds && new Set(knownTopicIds)
+  const outdated = consumerObserver?.outdatedTopicsOf(context, groupId)
+  return (subscribedTopicNames ?? []).filter(name => {
+    const topic = cluster.metadata.findTopic(name)
+    if (!topic) return false
+    // This moves the group's start, so it needs the same right as AlterShareGroupOffsets.
+    const isNew = known?.has(topic.topicId) === false && isAllowedOnTopic(context, AclOperation.READ, name)
+    return isNew || outdated?.has(name)
+  })
+}

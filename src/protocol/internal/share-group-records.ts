@@ -2,7 +2,7 @@
  * Defines the records for share groups (KIP-932) in `__consumer_offsets`. They contain the group, its members
  * and their assignments.
  */
-import { arrayOf, hash64, int8, int32, int64, string, uuid } from '../schema.ts'
+import { arrayOf, hash64, int8, int32, int64, OWN_TAGS, string, uuid } from '../schema.ts'
 import { recordType } from './record-schema.ts'
 
 const topicPartitionsInfo = {
@@ -54,5 +54,7 @@ export const shareGroupStatePartitionMetadata = recordType(15, 'ShareGroupStateP
     initializingTopics: arrayOf(topicPartitionsInfo),
     initializedTopics: arrayOf(topicPartitionsInfo),
     deletingTopics: arrayOf({ topicId: uuid, topicName: string }),
+    /** Our own: the initializing topics that were created while the group waited for them. */
+    awaitedTopicIds: arrayOf(uuid).tagged(OWN_TAGS),
   },
 })

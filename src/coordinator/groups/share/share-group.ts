@@ -44,6 +44,8 @@ export type ShareHeartbeat = RequestOf<typeof ShareGroupHeartbeat>
 export interface ShareClient extends HeartbeatClient {
   /** Set if the client's heartbeats time out after one interval. */
   readonly roundTripMs?: number
+  /** Subscribed topics for which a member has waited that is older than the group, as after a reset. */
+  readonly awaitedTopics?: readonly string[]
 }
 
 /** The name of Kafka's only assignor for share groups. */
@@ -86,6 +88,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     group.#topicsHash = metadataHash
     if (topics) group.#topics = ShareTopics.decode(topics)
     group.restore(epoch, readMemberRecords(shareFormat, records, BLANK_SHARE_MEMBER), records)
+    // A subscription is stored together with the topics that exist. So any other one was created later.
+    group.#markAwaited(group.#readers.keys())
     if (!group.#topics.isSettled) group.wake(world.clock.mono())
     return group
   }
@@ -116,7 +120,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   /** Handles a ShareGroupHeartbeat request whose epoch is not negative. */
-  heartbeat(request: ShareHeartbeat, { clientId, clientHost, roundTripMs }: ShareClient) {
+  heartbeat(request: ShareHeartbeat, { clientId, clientHost, roundTripMs, awaitedTopics = [] }: ShareClient) {
     const { memberId, memberEpoch, rackId, subscribedTopicNames: names } = request
     const heartbeat: HeartbeatInput<ShareMetadata> = {
       memberId,
@@ -132,7 +136,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       }),
     }
     const member = this.register(heartbeat, this.admit(heartbeat))
-    if (names && request.knownTopicIds) this.#markAwaited(names, new Set(request.knownTopicIds))
+    this.#markAwaited(awaitedTopics)
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
     const missedResponse = memberEpoch !== member.current.epoch
     const isNews = this.progress(member, heartbeat) || missedResponse || names !== null
@@ -297,12 +301,9 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     return true
   }
 
-  /** A member can be older than its group, for example after a reset of the broker. */
-  #markAwaited(names: readonly string[], knownIds: ReadonlySet<string>): void {
-    for (const name of names) {
-      const topic = this.world.topics.findTopic(name)
-      if (topic && !knownIds.has(topic.topicId)) this.#seen.set(name, undefined)
-    }
+  /** Lets these topics begin at their first record, unless the group has a state for them. */
+  #markAwaited(names: Iterable<string>): void {
+    for (const name of names) if (fitsTopicName(name)) this.#seen.set(name, undefined)
   }
 
   #findSilent(): void {

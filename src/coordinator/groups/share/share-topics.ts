@@ -25,7 +25,7 @@ interface Topic {
   readonly initializing: Set<number>
   readonly initialized: Set<number>
   isDeleting: boolean
-  /** Whether the topic was created while the group waited for it. Kafka's record has no room for this. */
+  /** Whether the topic was created while the group waited for it. */
   isAwaited?: boolean
 }
 
@@ -47,13 +47,17 @@ export class ShareTopics {
 
   static decode(bytes: Buffer): ShareTopics {
     const topics = new ShareTopics()
-    const { initializingTopics, initializedTopics, deletingTopics } = readRecordValue(topicsRecord, bytes)
+    const { initializingTopics, initializedTopics, deletingTopics, awaitedTopicIds } = readRecordValue(
+      topicsRecord,
+      bytes,
+    )
+    const awaited = new Set(awaitedTopicIds)
     for (const { topicId, topicName, partitions } of initializedTopics) {
       topics.add(topicId, topicName, partitions)
       topics.onDone({ topicId, partitions, startOffset: NO_START })
     }
     for (const { topicId, topicName, partitions } of initializingTopics)
-      topics.add(topicId, topicName, partitions)
+      topics.add(topicId, topicName, partitions, awaited.has(topicId))
     for (const { topicId, topicName } of deletingTopics) {
       topics.add(topicId, topicName, [])
       topics.delete(topicId)
@@ -67,10 +71,12 @@ export class ShareTopics {
       all
         .filter(one => !one.isDeleting && one[set].size > 0)
         .map(one => ({ ...one, partitions: [...one[set]] }))
+    const initializingTopics = listOf('initializing')
     return encodeRecordValue(topicsRecord, {
-      initializingTopics: listOf('initializing'),
+      initializingTopics,
       initializedTopics: listOf('initialized'),
       deletingTopics: all.filter(({ isDeleting }) => isDeleting),
+      awaitedTopicIds: initializingTopics.filter(({ isAwaited }) => isAwaited).map(({ topicId }) => topicId),
     })
   }
 
