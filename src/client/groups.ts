@@ -28,10 +28,7 @@ export interface GroupListing {
 
 /** Returns the groups of all brokers, sorted by name. */
 export async function listGroups(client: KafkaClient): Promise<GroupListing[]> {
-  await client.refresh([])
-  const found = await Promise.all(
-    [...client.view.brokers.keys()].map(nodeId => client.retry(() => groupsOf(client, nodeId))),
-  )
+  const found = await client.askEachBroker(nodeId => groupsOf(client, nodeId))
   return found.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
 }
 

@@ -13,6 +13,7 @@ import { Fetch } from '../protocol/messages/fetch.ts'
 import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ApiRanges, BrokerConnection } from './broker-connection.ts'
 import { commitOffsets, fetchCommitted } from './group-offsets.ts'
+import { listGroups } from './groups.ts'
 import { KafkaClient } from './kafka-client.ts'
 import { OffsetSpec, requireOffsets } from './offsets.ts'
 import { PartitionFetcher, type ReadPosition } from './partition-fetcher.ts'
@@ -342,6 +343,23 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       await ask(client)
     }),
   )
+
+  test('the list of groups comes from the other brokers', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.client.refresh([])
+      silence(cluster, 2)
+      expect(await listGroups(cluster.client)).toEqual([])
+    }))
+
+  test('nested retries together take two timeouts', () =>
+    SimulatedCluster.play(async cluster => {
+      const { client } = cluster
+      await client.refresh([])
+      const beganMs = client.clock.mono()
+      cluster.simulation.network.cut('client', 'broker-2')
+      await expect(client.retry(() => client.retry(() => client.toBroker(2)))).rejects.toThrow('broker-2')
+      expect(Math.round((client.clock.mono() - beganMs) / client.timeoutMs)).toBe(2)
+    }))
 
   test('a fetcher fails if it stays the leader, although the other leaders answer', () =>
     SimulatedCluster.play(async cluster => {

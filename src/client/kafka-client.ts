@@ -247,6 +247,14 @@ export class KafkaClient {
     })
   }
 
+  /** Calls `ask` for each broker. All attempts begin anew, because a broker may have a successor by then. */
+  askEachBroker<T>(ask: (nodeId: number) => Promise<T>): Promise<T[]> {
+    return this.retry(async () => {
+      await this.refresh([])
+      return Promise.all(Array.from(this.view.brokers.keys(), nodeId => ask(nodeId)))
+    })
+  }
+
   /** Returns the id of the broker that coordinates a group or a transactional id. */
   async findCoordinator(subject: Coordinated): Promise<number> {
     const { nodeId } = await this.retry(() => this.#askForCoordinator(subject))

@@ -22,7 +22,7 @@ import { type FetchedRecord, readFetched } from './fetched-records.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isLost } from './leader-requests.ts'
 import { type Isolation, isolationLevel, OffsetSpec, requireOffsets } from './offsets.ts'
-import { type Backoff, isSilence, isTemporary } from './retry.ts'
+import { type Backoff, isRetriable, isSilence } from './retry.ts'
 import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 export interface ReadPosition extends TopicPartition {
@@ -245,15 +245,9 @@ export class PartitionFetcher {
   }
 
   async *#take({ source, asked, answer }: Arrival): AsyncGenerator<ReadBatch, void> {
-    if (isSilence(answer))
-      return this.#recover(
-        answer,
-        asked,
-        ensureEntry(this.#silences, source, () => this.#client.pauses()),
-      )
-    this.#silences.delete(source)
+    if (!isSilence(answer)) this.#silences.delete(source)
     const failure = isError(answer) ? answer : errorOf(answer.errorCode)
-    if (failure) return this.#recover(failure, asked)
+    if (failure) return this.#recover(failure, source, asked)
     let isWell = true
     for (const { topic, topicId, partitions } of (answer as FetchResponse).responses) {
       const name = this.#client.view.nameOf(topic, topicId)
@@ -267,7 +261,7 @@ export class PartitionFetcher {
           if (part.records?.length) yield* this.#advance(progress, part)
         } else {
           isWell = false
-          await this.#recoverPartition(progress, part)
+          await this.#recoverPartition(source, progress, part)
         }
       }
     }
@@ -315,7 +309,11 @@ export class PartitionFetcher {
     }
   }
 
-  async #recoverPartition(progress: Progress, { errorCode }: PartitionResponse): Promise<void> {
+  async #recoverPartition(
+    source: number,
+    progress: Progress,
+    { errorCode }: PartitionResponse,
+  ): Promise<void> {
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       if (progress.replica >= 0) progress.replica = -1
       else await this.#returnToRange(progress)
@@ -323,7 +321,7 @@ export class PartitionFetcher {
     }
     const error = errorOf(errorCode, `${progress.topic}-${progress.partition}`)!
     if (isLost(this.#client, progress, error)) return this.#drop(progress, error)
-    await this.#recover(error, [progress]).catch(reason => {
+    await this.#recover(error, source, [progress]).catch(reason => {
       if (reason !== error) throw reason
       this.#drop(progress, error)
     })
@@ -333,17 +331,21 @@ export class PartitionFetcher {
    * Waits before a retry, and updates the leaders. Throws the error if a retry cannot help, or if the timeout
    * has passed.
    */
-  async #recover(error: Error, asked: readonly Progress[], pauses?: Backoff): Promise<void> {
+  async #recover(error: Error, source: number, asked: readonly Progress[]): Promise<void> {
     if (this.#isStopped) return
-    const isRetriable = error instanceof KafkaError ? error.isRetriable : isTemporary(error)
-    if (!pauses) this.#pauses ??= this.#client.pauses()
-    const mayRetry = await (pauses ?? this.#pauses!).after(error, isRetriable)
+    const mayRetry = await this.#pausesAfter(error, source).after(error, isRetriable)
     if (this.#isStopped) return
     if (!mayRetry) throw error
     for (const one of asked) one.replica = -1
     this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
     else await this.#updateLeaders().catch(() => {})
+  }
+
+  #pausesAfter(error: Error, source: number): Backoff {
+    if (isSilence(error)) return ensureEntry(this.#silences, source, () => this.#client.pauses())
+    this.#pauses ??= this.#client.pauses()
+    return this.#pauses
   }
 
   #endPending(): void {

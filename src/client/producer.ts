@@ -23,7 +23,7 @@ import { ConnectionError } from './connection-error.ts'
 import { requireSuccess, topicErrorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { partitionOfKey } from './murmur2.ts'
-import { isTemporary } from './retry.ts'
+import { isRetriable } from './retry.ts'
 import { topicPartitionKey } from './topic-partition.ts'
 
 export interface OutgoingRecord {
@@ -331,8 +331,6 @@ export class Producer {
       } catch (error) {
         // If no time is left, the next batch must look for the leader's successor.
         if (error instanceof ConnectionError) this.#client.view.forgetLeader(topic, partition)
-        // A new topic may not be known to all brokers yet.
-        const isRetriable = error instanceof KafkaError ? error.isRetriable : isTemporary(error)
         const isFinal = this.#options.onlyAt !== undefined || this.#isGone(batch)
         if (isFinal || !(await pauses.after(error, isRetriable))) throw error
         await this.#client.refresh([topic])

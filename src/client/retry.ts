@@ -1,7 +1,6 @@
 /** Retries operations that may soon succeed, until a timeout. */
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
-import { formatAddress } from '../base/network.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { ConnectionError } from './connection-error.ts'
 
@@ -13,9 +12,14 @@ const BACKOFF = { minMs: 50, maxMs: 1_000 }
  */
 const final = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID', 'ELECTION_NOT_NEEDED'])
 
-export function isTemporary(error: unknown): boolean {
+/** Like `isTemporary`, for a caller that knows its topic to exist. Some brokers may not know it yet. */
+export function isRetriable(error: unknown): boolean {
   if (error instanceof ConnectionError) return error.isTemporary
-  return error instanceof KafkaError && error.isRetriable && !final.has(error.error)
+  return error instanceof KafkaError && error.isRetriable
+}
+
+export function isTemporary(error: unknown): boolean {
+  return isRetriable(error) && !(error instanceof KafkaError && final.has(error.error))
 }
 
 /** Returns whether a broker has not answered in time. */
@@ -54,8 +58,7 @@ export class Backoff {
   readonly #clock: Clock
   readonly #timeoutMs: number
   readonly #isClusterUp: () => Promise<boolean>
-  /** The addresses of the brokers that have not answered. */
-  readonly #silent = new Set<string>()
+  #hasFailedOver = false
   #deadline: number
   #retries = 0
 
@@ -69,17 +72,18 @@ export class Backoff {
 
   /**
    * Like `next`, but returns false at once if another attempt would not help. It takes a whole timeout to
-   * notice a silent broker. So the timeout then begins again, once for each broker.
+   * notice a silent broker, so the timeout then begins again, once. An attempt that has taken two timeouts
+   * has had that chance in a loop of its own.
    */
-  async after(error: unknown, isRetriable = isTemporary(error)): Promise<boolean> {
-    if (isSilence(error) && !this.#silent.has(formatAddress(error.address))) {
-      this.#silent.add(formatAddress(error.address))
+  async after(error: unknown, mayPass = isTemporary): Promise<boolean> {
+    if (isSilence(error) && !this.#hasFailedOver && this.#clock.mono() < this.#deadline + this.#timeoutMs) {
+      this.#hasFailedOver = true
       if (await this.#isClusterUp()) {
         this.#deadline = this.#clock.mono() + this.#timeoutMs
         return true
       }
     }
-    return isRetriable && this.next()
+    return mayPass(error) && this.next()
   }
 
   /**

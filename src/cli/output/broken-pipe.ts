@@ -15,6 +15,6 @@ export function onBrokenPipe(stream: NodeJS.WriteStream, then: 'end' | 'finish' 
       process.stderr.write(`loggerhead: cannot write the output: ${error.message}\n`)
       process.exit(1)
     }
-    if (then === 'end') process.exit(0)
+    if (then === 'end') process.exit()
   })
 }

@@ -34,9 +34,7 @@ export async function listTransactions(
   client: KafkaClient,
   filter: TransactionFilter = {},
 ): Promise<ListedTransaction[]> {
-  await client.refresh([])
-  const ask = (id: number) => client.retry(() => listTransactionsOn(client, id, filter))
-  const found = await Promise.all([...client.view.brokers.keys()].map(ask))
+  const found = await client.askEachBroker(nodeId => listTransactionsOn(client, nodeId, filter))
   return found.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
 }
 

@@ -5,9 +5,7 @@
  * keep failing. Any other error is reported at once. While the trouble lasts, reports repeat at a slow pace.
  */
 import type { Clock } from '../../base/clock.ts'
-import { KafkaError } from '../../protocol/errors.ts'
-import { ConnectionError } from '../connection-error.ts'
-import { isSilence } from '../retry.ts'
+import { isRetriable, isSilence } from '../retry.ts'
 
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1_000
@@ -16,15 +14,14 @@ const PATIENCE_MS = 5_000
 const REPORT_EVERY_MS = 30_000
 
 export function isRetriableShareError(error: unknown): boolean {
-  if (error instanceof ConnectionError) return error.isTemporary || isSilence(error)
-  return error instanceof KafkaError && error.isRetriable
+  return isRetriable(error) || isSilence(error)
 }
 
 /** A series of failed attempts. It ends when no attempt has failed for a while. */
 export class RetryBackoff {
   readonly #clock: Pick<Clock, 'mono'>
   readonly #report: (error: Error) => void
-  readonly #isRetriable: (error: unknown) => boolean
+  readonly #isExpected: (error: unknown) => boolean
   /** The time without a failure that ends a series. An attempt may take as long as a request's timeout. */
   readonly #calmMs: number
   #firstMs = 0
@@ -35,9 +32,9 @@ export class RetryBackoff {
     clock: Pick<Clock, 'mono'>,
     timeoutMs: number,
     report: (error: Error) => void,
-    isRetriable = isRetriableShareError,
+    isExpected = isRetriableShareError,
   ) {
-    this.#isRetriable = isRetriable
+    this.#isExpected = isExpected
     this.#clock = clock
     this.#report = report
     this.#calmMs = 2 * timeoutMs + PAUSE_MS_MAX
@@ -55,7 +52,7 @@ export class RetryBackoff {
     this.#lastMs = nowMs
     const lastedMs = nowMs - this.#firstMs
     if (
-      (lastedMs >= PATIENCE_MS || !this.#isRetriable(error)) &&
+      (lastedMs >= PATIENCE_MS || !this.#isExpected(error)) &&
       nowMs - this.#reportedMs >= REPORT_EVERY_MS
     ) {
       this.#reportedMs = nowMs
