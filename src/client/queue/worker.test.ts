@@ -374,6 +374,14 @@ test.each(['died', 'gone silent', 'gone silent on an open connection'])(
     }, THREE_LEADERS),
 )
 
+test('workers that start at once with different settings do not wait for each other', () =>
+  play(async fixture => {
+    const beganMs = fixture.now
+    const limits = [3, 4].map(limit => ({ config: { 'share.delivery.count.limit': limit } }))
+    await Promise.all(limits.map((options, index) => fixture.work(() => {}, options, `worker-${index}`)))
+    expect(fixture.now - beganMs).toBeLessThan(2_000)
+  }, THREE_LEADERS))
+
 test('a member that has changed nothing waits for a slow leader, which may lack the change of another', () =>
   play(async (fixture, cluster) => {
     const settings = { group: 'g', topics: ['jobs'], from: 'start' } as const

@@ -97,13 +97,15 @@ async function awaitSettingsAt(
   wanted: readonly WantedSetting[],
 ): Promise<void> {
   const pauses = client.pauses()
-  do {
+  for (;;) {
     const read = describe(client, group, wanted, leader)
     const shown = await waitAtMost(client.clock, client.timeoutMs, read, 'share-settings').catch(() => {})
     if (shown === undefined || missingIn(shown, wanted).length === 0) return
-  } while (await pauses.next())
-  const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member has set other values`
-  throw new KafkaError('REQUEST_TIMED_OUT', text)
+    const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member sets other values`
+    if (!(await pauses.next())) throw new KafkaError('REQUEST_TIMED_OUT', text)
+    // The default of another member may have overtaken the change.
+    await store(client, group, wanted)
+  }
 }
 
 /** Waits for a topic as `KafkaClient.requireTopic` does. If it is missing, the error has its name. */
