@@ -16,6 +16,27 @@ const AUTHORIZER = {
   'super.users': 'User:admin',
 }
 
+function connectTo(port: number): KafkaClient {
+  const world = { clock: new NodeClock(), network: new NodeNetwork(), random: new NodeRandom() }
+  const client = new KafkaClient({ bootstrap: [{ host: '127.0.0.1', port }], world })
+  onTestFinished(() => client.close())
+  return client
+}
+
+function heartbeat(
+  client: KafkaClient,
+  fields: { memberEpoch: number; subscribedTopicNames: string[]; knownTopicIds?: string[] },
+) {
+  const request = { groupId: 'mailer', memberId: 'a', ...fields }
+  return client.askCoordinator('mailer', ShareGroupHeartbeat, request, ({ errorCode }) => errorOf(errorCode))
+}
+
+/** Returns where the group begins in each topic. −1 leaves that to its setting. */
+async function startsOf(client: KafkaClient): Promise<Record<string, number>> {
+  const offsets = await fetchShareOffsets(client, 'mailer')
+  return Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
+}
+
 test('a job has the parts of the record that was added, also with TLS and a login', {
   tags: ['system'],
 }, async () => {
@@ -216,19 +237,20 @@ test('only a member that may read a topic can make its group begin at the start'
   ] as const
   const topics = ['letters', 'mails']
   await using broker = await createBroker({ topics, apply: { acls }, config: AUTHORIZER })
-  const world = { clock: new NodeClock(), network: new NodeNetwork(), random: new NodeRandom() }
-  const client = new KafkaClient({ bootstrap: [{ host: '127.0.0.1', port: broker.port }], world })
-  onTestFinished(() => client.close())
-  const join = { groupId: 'mailer', memberId: 'a', memberEpoch: 0, subscribedTopicNames: topics }
-  await client.askCoordinator(
-    'mailer',
-    ShareGroupHeartbeat,
-    { ...join, knownTopicIds: [] },
-    ({ errorCode }) => errorOf(errorCode),
-  )
-  await expect.poll(() => fetchShareOffsets(client, 'mailer')).toHaveLength(2)
-  const starts = (await fetchShareOffsets(client, 'mailer')).map(({ topic, offset }) => [topic, offset])
-  expect(Object.fromEntries(starts)).toEqual({ letters: -1, mails: 0 })
+  const client = connectTo(broker.port)
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: topics, knownTopicIds: [] })
+  await expect.poll(() => startsOf(client)).toEqual({ letters: -1, mails: 0 })
+})
+
+test('after a full reset, a member of another library has waited for the topics of its last subscription', async () => {
+  const topics = ['dropped', 'added']
+  await using broker = await createBroker({ topics })
+  const client = connectTo(broker.port)
+  const { memberEpoch } = await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: ['dropped'] })
+  await heartbeat(client, { memberEpoch, subscribedTopicNames: ['added'] })
+  await broker.reset()
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: topics })
+  await expect.poll(() => startsOf(client)).toEqual({ dropped: -1, added: 0 })
 })
 
 test('a worker restores its settings although the first attempts fail, and a topic disappears', {

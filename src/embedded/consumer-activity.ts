@@ -20,7 +20,7 @@ import type { ShareHeartbeat } from '../coordinator/groups/share/share-group.ts'
 
 interface Activity {
   join?: { readonly groupId: string; readonly owned?: string; readonly at: number }
-  /** The id of each subscribed topic when the member joined. Undefined if it did not exist. */
+  /** The id of each subscribed topic when the member subscribed. Undefined if it did not exist. */
   share?: { readonly groupId: string; readonly topicIds: ReadonlyMap<string, string | undefined> } | undefined
   fetch?: {
     readonly clientId: string
@@ -52,9 +52,11 @@ export class ConsumerActivity implements ConsumerObserver {
     const { groupId, memberEpoch, subscribedTopicNames: names } = request
     const activity = this.#activityOf(session)
     if (memberEpoch === LEAVE_EPOCH) activity.share = undefined
-    else if (names && (memberEpoch === JOIN_EPOCH || !activity.share)) {
-      const topicIds = new Map(names.map(name => [name, broker.cluster.metadata.findTopic(name)?.topicId]))
-      activity.share = { groupId, topicIds }
+    else if (names) {
+      const earlier = memberEpoch === JOIN_EPOCH ? undefined : activity.share?.topicIds
+      const idOf = (name: string) =>
+        earlier?.has(name) ? earlier.get(name) : broker.cluster.metadata.findTopic(name)?.topicId
+      activity.share = { groupId, topicIds: new Map(names.map(name => [name, idOf(name)])) }
     }
   }
 

@@ -31,7 +31,7 @@ import type { ClassicDescription } from '../group.ts'
 import { MEMORY_RETRY_MS } from '../group-memory.ts'
 import { NO_ITEMS, type TargetAssignment } from '../heartbeat/assignment.ts'
 import { type GroupWorld, HeartbeatGroup, type HeartbeatInput } from '../heartbeat/heartbeat-group.ts'
-import type { HeartbeatMember } from '../heartbeat/members.ts'
+import type { HeartbeatMember, MemberIdentity } from '../heartbeat/members.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import { keyedRecordOf, readMemberRecords, type StoredRecord } from '../heartbeat/record-format.ts'
 import type { HeartbeatClient } from '../heartbeat/request-checks.ts'
@@ -150,6 +150,18 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     }
   }
 
+  /** The last member may go before the group has seen a topic that was created for it. */
+  override leave(sender: MemberIdentity, memberEpoch: number): void {
+    this.members.require(sender)
+    this.#watchTopics()
+    super.leave(sender, memberEpoch)
+  }
+
+  override tick(): void {
+    if (this.size > 0) this.#watchTopics()
+    super.tick()
+  }
+
   /** Returns what the share coordinator must do. The caller must store the group's records before it asks. */
   takeChanges(): ShareStateChange[] {
     if (this.#topics.forgetDeleted(this.world.topics)) this.#writeTopics()
@@ -218,8 +230,12 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   protected refresh(): void {
+    if (this.#checkAt <= this.world.clock.mono()) this.#findSilent()
+    this.#watchTopics()
+  }
+
+  #watchTopics(): void {
     const { topics, clock } = this.world
-    if (this.#checkAt <= clock.mono()) this.#findSilent()
     if (!this.#watch.hasChanged(this.#readers) && clock.mono() < this.#lookAt) return
     const hash = metadataHashOf(topics, this.#readers.keys())
     if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
