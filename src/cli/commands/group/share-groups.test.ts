@@ -130,6 +130,20 @@ test('a redrive that has lost its lock stops, and leaves the bookmark alone', as
   expect(await json('group describe mailer.redrive')).toMatchObject([{ totalLag: 2 }])
 })
 
+test('a redrive that has lost its lock before its first record does not move the bookmark back', async () => {
+  const { broker, cli, json, reject, sentAgain } = await start()
+  await reject(2)
+  // By then it has read the bookmark.
+  const slow = broker.faults.delay('ListOffsets', 2_000, { times: 1 })
+  const frozen = cli('group redrive mailer')
+  await expect.poll(() => slow.hits).toBe(1)
+  const { members } = (await broker.group('mailer.redrive.lock'))!
+  await broker.expireMember('mailer.redrive.lock', members[0]!.id)
+  await json('group redrive mailer')
+  expect(await frozen).toMatchObject({ code: 1, notes: [expect.stringContaining('has expired')] })
+  expect([await json('group redrive mailer'), await sentAgain()]).toEqual([[], ['a', 'b']])
+})
+
 test('redrive takes the copy of a record that is gone', async () => {
   const { broker, lines, reject } = await start('errors.deadletterqueue.copy.record.enable=true')
   await reject(1)
