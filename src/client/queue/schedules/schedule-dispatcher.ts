@@ -92,10 +92,8 @@ export class ScheduleDispatcher {
       return
     }
     await this.#log.catchUp()
-    const ids = this.#fillRound(() => table.takeReady(nowMs))
+    const ids = this.#fillRound(table.ready(nowMs))
     if (ids.length === 0) return
-    // They stay ready until their marks are replayed, whatever becomes of this round.
-    for (const id of ids) table.putBack(id)
     try {
       await this.#settle(ids, job => job.at <= nowMs && table.countVersions(job.id) <= ROUND.versions)
       this.#jobsMax = Math.min(2 * this.#jobsMax, ROUND.jobs)
@@ -117,8 +115,9 @@ export class ScheduleDispatcher {
       const job = this.#log.table.find(id)
       return job?.offset === offset && job.at === at
     }
-    const left = jobs.values().filter(isWaiting)
-    const next = () => this.#fillRound(() => left.next().value?.id)
+    const left = jobs.values()
+    // An array's iterator goes on where the last round has stopped.
+    const next = () => this.#fillRound(left.filter(isWaiting).map(({ id }) => id))
     for (let ids = next(); ids.length > 0; ids = next()) {
       await this.#settle(ids, () => true).catch(error => {
         const name = ids.length === 1 ? ids[0]! : `${ids[0]} or one of ${ids.length - 1} others`
@@ -128,15 +127,15 @@ export class ScheduleDispatcher {
     }
   }
 
-  #fillRound(take: () => string | undefined): string[] {
+  #fillRound(candidates: Iterable<string>): string[] {
+    const { table } = this.#log
     const ids: string[] = []
-    for (let bytes = 0; ids.length < this.#jobsMax && bytes < this.#bytesMax; ) {
-      const id = take()
-      if (id === undefined) break
+    let bytes = 0
+    for (const id of candidates) {
       ids.push(id)
-      const { table } = this.#log
       bytes += (table.find(id)?.bytes ?? 0) + (table.findPredecessor(id)?.bytes ?? 0)
       bytes += table.countVersions(id) * (id.length + MARK_BYTES)
+      if (ids.length >= this.#jobsMax || bytes >= this.#bytesMax) break
     }
     return ids
   }

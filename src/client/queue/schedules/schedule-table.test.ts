@@ -44,22 +44,21 @@ class Partition {
   }
 }
 
-function takeAll(table: ScheduleTable, nowMs: number): string[] {
-  const ids: string[] = []
-  for (let id = table.takeReady(nowMs); id !== undefined; id = table.takeReady(nowMs)) ids.push(id)
-  return ids
-}
-
 test('jobs are ready in the order of their times, and none before its time', () => {
   const partition = new Partition()
   for (const [id, at] of Object.entries({ c: 30, a: 10, b: 10, d: 31 })) partition.add(id, at)
   const table = partition.replay()
-  expect([table.readyAt, takeAll(table, 9), takeAll(table, 30), table.readyAt]).toEqual([
-    10,
-    [],
-    ['a', 'b', 'c'],
-    31,
-  ])
+  expect([table.readyAt, [...table.ready(9)], [...table.ready(30)]]).toEqual([10, [], ['a', 'b', 'c']])
+  partition.records.push(...['a', 'b', 'c'].flatMap(id => table.marksFor(id, undefined, 0)))
+  expect(partition.replay(table, 4).readyAt).toBe(31)
+})
+
+test('a job stays ready until its marks are replayed, also after a round that took only some jobs', () => {
+  const partition = new Partition()
+  for (const id of ['a', 'b', 'c']) partition.add(id, 10)
+  const table = partition.replay()
+  expect([...table.ready(10).take(2)]).toEqual(['a', 'b'])
+  expect([table.readyAt, [...table.ready(10)]]).toEqual([10, ['a', 'b', 'c']])
 })
 
 test('the mark of a delivered job does not erase a newer one that the worker had not seen', () => {
@@ -122,7 +121,7 @@ test('the jobs before the start of the partition are forgotten', () => {
   for (const id of ['a', 'b', 'a']) partition.add(id, 10)
   const table = partition.replay()
   table.dropBefore(2)
-  expect(takeAll(table, 10)).toEqual(['a'])
+  expect([...table.ready(10)]).toEqual(['a'])
 })
 
 test('compaction never changes the jobs, and leaves nothing of those that are done', () => {
@@ -151,7 +150,7 @@ test('compaction never changes the jobs, and leaves nothing of those that are do
       expect(compacted.jobs).toEqual(whole.jobs)
     }
     const table = compacted.replay()
-    for (const id of takeAll(table, 1e9)) compacted.records.push(...table.marksFor(id, undefined, 0))
+    for (const id of table.ready(1e9)) compacted.records.push(...table.marksFor(id, undefined, 0))
     compacted.compact()
     expect(compacted.records.filter(Boolean)).toEqual([])
   })

@@ -116,24 +116,26 @@ export class ScheduleTable {
     return Array.from(this.#slots.keys()).flatMap(id => this.find(id) ?? [])
   }
 
-  /** The time from which `takeReady` returns an id, or `Infinity`. */
+  /** The time from which `ready` yields an id, or `Infinity`. */
   get readyAt(): number {
     return this.#firstAlarm()?.at ?? Number.POSITIVE_INFINITY
   }
 
   /**
-   * Returns the next id that has a due job, or versions to remove. It does not come again until its marks are
-   * replayed, or until `putBack` or `postpone` is called.
+   * Yields the ids that have a due job, or versions to remove, in the order of their times. They stay ready
+   * until their marks are replayed, or until `postpone` is called. The table must not change meanwhile.
    */
-  takeReady(nowMs: number): string | undefined {
-    const alarm = this.#firstAlarm()
-    if (!alarm || alarm.at > nowMs) return undefined
-    alarm.slot.alarm = undefined
-    return alarm.slot.id
-  }
-
-  putBack(id: string): void {
-    this.#changed.add(this.#slots.get(id)!)
+  *ready(nowMs: number): Generator<string, void> {
+    const visited: Slot[] = []
+    try {
+      for (let alarm = this.#firstAlarm(); alarm && alarm.at <= nowMs; alarm = this.#firstAlarm()) {
+        alarm.slot.alarm = undefined
+        visited.push(alarm.slot)
+        yield alarm.slot.id
+      }
+    } finally {
+      for (const slot of visited) this.#changed.add(slot)
+    }
   }
 
   /** Holds a job back after a failure, for longer each time. Returns the pause in milliseconds. */
