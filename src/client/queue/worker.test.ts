@@ -396,6 +396,32 @@ test('a member that has changed nothing waits for a slow leader, which may lack 
     await configured
   }, THREE_LEADERS))
 
+test('a worker starts although a leader is cut off from the others, and never hears of its settings', () =>
+  play(async (fixture, cluster) => {
+    const { controllerId } = cluster.brokers.get(1)!.context.cluster
+    const [cutOff, ...others] = cluster.nodes.toSorted(
+      (a, b) => +(a === controllerId) - +(b === controllerId),
+    )
+    for (const nodeId of others) cluster.simulation.network.cut(`broker-${cutOff}`, `broker-${nodeId}`)
+    await fixture.work(() => {})
+  }, THREE_LEADERS))
+
+test('leaders that move every few seconds are no trouble, but one partition without a leader is', () =>
+  play(
+    async (fixture, cluster) => {
+      await fixture.work(() => {})
+      for (const nodeId of [2, 1, 2, 1]) {
+        const topics = [{ name: 'jobs', partitions: [{ partitionIndex: 0, replicas: [nodeId] }] }]
+        await cluster.client.ask(AlterPartitionReassignments, { topics, timeoutMs: 5_000 })
+        await cluster.pause(3_000)
+      }
+      expect(fixture.codes).toEqual([])
+      cluster.hosts.get(3)!.kill()
+      await cluster.until(() => fixture.errors.length > 0, 10_000)
+    },
+    [[1], [2], [3]],
+  ))
+
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
   play(async (fixture, cluster) => {
     await fixture.work(() => {})

@@ -17,7 +17,7 @@ export function isRetriableShareError(error: unknown): boolean {
   return isRetriable(error) || isSilence(error)
 }
 
-/** A series of failed attempts. It ends when no attempt has failed for a while. */
+/** A series of failed attempts. It ends with a success, or when no attempt has failed for a while. */
 export class RetryBackoff {
   readonly #clock: Pick<Clock, 'mono'>
   readonly #report: (error: Error) => void

@@ -176,6 +176,11 @@ export class ShareConsumer {
     return isRouted && sessions.length > 0 && sessions.every(session => session.isEstablished)
   }
 
+  get #isHealthy(): boolean {
+    const isFetching = this.#sessions.values().every(session => session.isHealthy)
+    return isFetching && this.#member.isHealthy && this.#isEstablished
+  }
+
   #until(isMet: () => boolean): Promise<void> {
     this.#wake()
     return new Promise(resolve => this.#waiters.push({ isMet, resolve }))
@@ -250,6 +255,7 @@ export class ShareConsumer {
     const isAlone = session === this.#isolated || (this.#sessions.size === 1 && !this.#options.isWorking?.())
     const deliveries = await session.fetch(count, waitMs, isAlone)
     this.#fetching.delete(session)
+    if (this.#isHealthy) this.#backoff.succeeded()
     // Another member was quicker to take the suspect.
     if (session === this.#isolated && !session.hasSuspect) this.#isolated = undefined
     // A second leader may appear while the suspect runs.

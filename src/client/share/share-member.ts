@@ -37,6 +37,8 @@ const EAGER_MS = 50
 const forgotten = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID_NOT_FOUND'])
 
 export class ShareMember {
+  /** Whether the last heartbeat has succeeded. */
+  isHealthy = true
   readonly #client: KafkaClient
   readonly #options: ShareMemberOptions
   /** The ids that the topics had at `join`, and those that were assigned since. */
@@ -77,6 +79,7 @@ export class ShareMember {
 
   async #beat(): Promise<void> {
     const answer = await this.#ask(this.#epoch, this.#options.topics)
+    this.isHealthy = true
     this.#epoch = answer.memberEpoch
     this.#intervalMs = answer.heartbeatIntervalMs
     const assignment = answer.assignment?.topicPartitions
@@ -97,6 +100,7 @@ export class ShareMember {
     const beat = () => {
       this.#beating = this.#beat()
         .catch(error => {
+          this.isHealthy = false
           if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
             this.#epoch = JOIN_EPOCH
             this.#assignment = ''

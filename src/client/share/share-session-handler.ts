@@ -80,6 +80,8 @@ export class ShareSessionHandler {
   hasSuspect = false
   /** Whether the leader wants this member to become free for such a record. */
   mustDrain = false
+  /** Whether the last fetch has asked for records, and no partition has failed. */
+  isHealthy = false
   /** The time of the last fetch that asked for records. */
   fetchedMs = Number.NEGATIVE_INFINITY
   readonly #clock: Clock
@@ -253,6 +255,7 @@ export class ShareSessionHandler {
     if (!this.#advance(answer)) return
     for (const slot of named) slot.isListed = true
     for (const slot of forgotten) slot.isListed = false
+    this.isHealthy = maxRecords > 0
     this.hasBacklog = false
     this.hasSuspect = answer.hasSuspect
     this.mustDrain = answer.mustDrain
@@ -303,6 +306,7 @@ export class ShareSessionHandler {
     const error =
       topicErrorOf(topic, part.errorCode, part.errorMessage) ?? held.acquire(decoded, untilMs, deliveries)
     if (!error) return
+    this.isHealthy = false
     // The broker would answer each further fetch at once, with the same error.
     slot.isWanted = false
     if (unloaded.has(error.error)) held.loseAll(error)

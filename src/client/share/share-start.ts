@@ -64,9 +64,13 @@ export async function configureShareGroup(
   )
   if (wanted.length === 0) return
   await store(client, group, wanted)
-  const partitions = topics.flatMap(topic => client.view.topics.get(topic)?.partitions ?? [])
-  const leaders = new Set(partitions.map(({ leader }) => leader).filter(leader => leader >= 0))
-  await Promise.all(Array.from(leaders, leader => awaitSettingsAt(client, leader, group, wanted)))
+  const leaders = leadersOf(client, topics)
+  await Promise.all(Array.from(leaders, leader => awaitSettingsAt(client, leader, { group, topics }, wanted)))
+}
+
+function leadersOf({ view }: KafkaClient, topics: readonly string[]): Set<number> {
+  const partitions = topics.flatMap(topic => view.topics.get(topic)?.partitions ?? [])
+  return new Set(partitions.map(({ leader }) => leader).filter(leader => leader >= 0))
 }
 
 async function store(client: KafkaClient, group: string, wanted: readonly WantedSetting[]): Promise<void> {
@@ -93,7 +97,7 @@ async function store(client: KafkaClient, group: string, wanted: readonly Wanted
 async function awaitSettingsAt(
   client: KafkaClient,
   leader: number,
-  group: string,
+  { group, topics }: GroupSettings,
   wanted: readonly WantedSetting[],
 ): Promise<void> {
   const pauses = client.pauses()
@@ -105,6 +109,9 @@ async function awaitSettingsAt(
     if (!(await pauses.next())) throw new KafkaError('REQUEST_TIMED_OUT', text)
     // The default of another member may have overtaken the change.
     await store(client, group, wanted)
+    // A broker that is cut off still answers, but never hears of the change.
+    await client.refresh(topics)
+    if (!leadersOf(client, topics).has(leader)) return
   }
 }
 
