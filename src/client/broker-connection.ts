@@ -345,7 +345,7 @@ export class BrokerConnection {
 
   #timeoutError(name: string, timeoutMs: number): ConnectionError {
     const reason = `no answer to ${name} in ${timeoutMs / 1000} s`
-    return new ConnectionError(this.address, reason, { code: 'ETIMEDOUT' })
+    return new ConnectionError(this.address, reason, { code: 'ETIMEDOUT', waitedMs: timeoutMs })
   }
 
   #nextId(): number {

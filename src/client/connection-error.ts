@@ -14,11 +14,18 @@ export class ConnectionError extends Error {
    * because the broker may only be restarting.
    */
   readonly isTemporary: boolean
+  /** How long a request has waited for its response, if that was the cause. */
+  readonly waitedMs: number | undefined
 
-  constructor(address: Address, reason: string, options: { code?: string; isTemporary?: boolean } = {}) {
+  constructor(
+    address: Address,
+    reason: string,
+    options: { code?: string; isTemporary?: boolean; waitedMs?: number } = {},
+  ) {
     super(`${formatAddress(address)}: ${reason}`)
     this.address = address
     this.code = options.code
     this.isTemporary = options.isTemporary ?? false
+    this.waitedMs = options.waitedMs
   }
 }

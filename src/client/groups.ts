@@ -83,8 +83,10 @@ export async function describeGroup(client: KafkaClient, group: string): Promise
 
 /** Like `describeGroup`, but returns undefined if there is no such group. */
 export async function findGroup(client: KafkaClient, group: string): Promise<GroupDetails | undefined> {
-  const coordinator = await client.findCoordinator(group)
-  const connection = await client.toBroker(coordinator)
+  const { coordinator, connection } = await client.retry(async () => {
+    const coordinator = await client.findCoordinator(group)
+    return { coordinator, connection: await client.toLeader(coordinator) }
+  })
   // Each type has its own API, for which groups of the other types do not exist.
   const describers = [
     describeClassic,
@@ -215,9 +217,10 @@ function identityOf(
 /** Deletes an empty group and its offsets. Returns the error, if any. */
 export async function deleteGroup(client: KafkaClient, group: string): Promise<KafkaError | undefined> {
   try {
-    await client.askCoordinator(group, DeleteGroups, { groupsNames: [group] }, ({ results }) =>
-      errorOf(results[0]?.errorCode ?? 0),
-    )
+    await client.askCoordinator(group, DeleteGroups, { groupsNames: [group] }, ({ results }, isRepeated) => {
+      const error = errorOf(results[0]?.errorCode ?? 0)
+      return isRepeated && error?.error === 'GROUP_ID_NOT_FOUND' ? undefined : error
+    })
     return undefined
   } catch (error) {
     if (error instanceof KafkaError) return error

@@ -9,11 +9,13 @@ import { createBroker } from '../index.ts'
 import { Compression, type CompressionName } from '../protocol/compression.ts'
 import { encodeResponse } from '../protocol/header.ts'
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
+import { ElectLeaders } from '../protocol/messages/elect-leaders.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
 import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ApiRanges, BrokerConnection } from './broker-connection.ts'
+import { GroupMembership } from './group-membership.ts'
 import { commitOffsets, fetchCommitted } from './group-offsets.ts'
-import { listGroups } from './groups.ts'
+import { deleteGroup, describeGroup, listGroups } from './groups.ts'
 import { KafkaClient } from './kafka-client.ts'
 import { OffsetSpec, requireOffsets } from './offsets.ts'
 import { PartitionFetcher, type ReadPosition } from './partition-fetcher.ts'
@@ -343,6 +345,75 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       await ask(client)
     }),
   )
+
+  /** Creates a group, and returns it with its coordinator, which is not the first broker. */
+  async function createGroup(cluster: SimulatedCluster) {
+    await cluster.createTopic('t', [cluster.nodes])
+    for (let number = 0; ; number++) {
+      const group = `g${number}`
+      await commitOffsets(cluster.client, group, [{ topic: 't', partition: 0, offset: 0 }])
+      const coordinator = await cluster.client.findCoordinator(group)
+      if (coordinator !== 1) return { group, coordinator }
+    }
+  }
+
+  test.each<[string, (client: KafkaClient, group: string) => Promise<unknown>]>([
+    ['reads offsets', fetchCommitted],
+    ['describes a group', describeGroup],
+    ['joins a group', (client, group) => new GroupMembership(client, { group, topics: ['t'] }).join()],
+  ])('a client that knows it as the coordinator %s with its successor', (_, ask) =>
+    SimulatedCluster.play(async cluster => {
+      const { group, coordinator } = await createGroup(cluster)
+      silence(cluster, coordinator)
+      await ask(cluster.client, group)
+    }),
+  )
+
+  test.each(Object.entries({ describeGroup, fetchCommitted }))(
+    'a new client finds the next coordinator for %s',
+    (_, ask) =>
+      SimulatedCluster.play(async cluster => {
+        const { group, coordinator } = await createGroup(cluster)
+        const world = new SimulatedHost(cluster.simulation, 'new').boot()
+        const client = new KafkaClient({ bootstrap: [{ host: 'broker-1', port: 9092 }], world })
+        silence(cluster, coordinator)
+        cluster.simulation.network.cut('new', `broker-${coordinator}`)
+        await ask(client, group)
+      }),
+  )
+
+  test('a group counts as deleted if only the response was lost, and not if it never existed', () =>
+    SimulatedCluster.play(async cluster => {
+      const { client, simulation } = cluster
+      const { group, coordinator } = await createGroup(cluster)
+      simulation.network.cut(`broker-${coordinator}`, 'client', { oneWay: true })
+      void cluster.pause(client.timeoutMs + 1_000).then(() => simulation.network.heal())
+      expect([await deleteGroup(client, group), await listGroups(client)]).toEqual([
+        undefined,
+        expect.not.arrayContaining([expect.objectContaining({ group })]),
+      ])
+      expect(await deleteGroup(client, group)).toMatchObject({ error: 'GROUP_ID_NOT_FOUND' })
+    }))
+
+  test('a fetcher goes on if it leads again, and goes silent before its first response', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[2, 1, 3]])
+      const position = { topic: 't', partition: 0, offset: 0 }
+      const batches = new PartitionFetcher(cluster.client.clone(), [position], { maxWaitMs: 5_000 }).batches()
+      const next = batches.next()
+      await cluster.pause(1_000)
+      silence(cluster, 2)
+      await cluster.pause(20_000)
+      cluster.simulation.network.heal()
+      await cluster.pause(5_000)
+      const topicPartitions = [{ topic: 't', partitions: [0] }]
+      await cluster.client.ask(ElectLeaders, { electionType: 0, topicPartitions, timeoutMs: 5_000 })
+      await cluster.pause(500)
+      silence(cluster, 2)
+      await cluster.pause(5_000)
+      await cluster.produce('t', ['a'])
+      expect((await next).value?.records).toHaveLength(1)
+    }))
 
   test('the list of groups comes from the other brokers', () =>
     SimulatedCluster.play(async cluster => {

@@ -19,7 +19,7 @@ import { type BrokerNode, ClusterView, type KnownTopic } from './cluster-view.ts
 import { ConnectionError } from './connection-error.ts'
 import { errorOf, hasErrorCode, requireSuccess, topicErrorOf } from './error-response.ts'
 import { type ClientLogin, MechanismError } from './login.ts'
-import { Backoff, isTemporary, retrying } from './retry.ts'
+import { Backoff, isFinalResponse, isTemporary, retrying } from './retry.ts'
 
 export interface ClientOptions {
   bootstrap: readonly Address[]
@@ -224,24 +224,28 @@ export class KafkaClient {
   /**
    * Sends a request to the coordinator of a group or of a transactional id. If the coordinator has changed,
    * the client finds the new one and repeats the request. `errorOfAnswer` extracts the error, if any, from a
-   * response. The client throws this error if a retry cannot help, or if the timeout has passed.
+   * response. The client throws this error if a retry cannot help, or if the timeout has passed. `isRepeated`
+   * says that an earlier attempt got no response, and so may have taken effect.
    */
   askCoordinator<Request extends Fields, Response extends Fields>(
     subject: Coordinated,
     api: Api<Request, Response>,
     body: Encodable<Request>,
-    errorOfAnswer: (answer: Decoded<Response>) => KafkaError | undefined,
+    errorOfAnswer: (answer: Decoded<Response>, isRepeated: boolean) => KafkaError | undefined,
     options?: RequestOptions,
   ): Promise<Decoded<Response>> {
+    let isRepeated = false
     return this.retry(async () => {
+      let coordinator: BrokerConnection | undefined
       try {
-        const coordinator = await this.#toCoordinator(subject)
+        coordinator = await this.#toCoordinator(subject)
         const answer = await coordinator.request(api, body, options)
-        const error = errorOfAnswer(answer)
+        const error = errorOfAnswer(answer, isRepeated)
         if (error) throw error
         return answer
       } catch (error) {
-        if (isTemporary(error)) this.#coordinators.delete(JSON.stringify(subject))
+        if (coordinator && error instanceof ConnectionError) isRepeated = true
+        if (!isFinalResponse(error)) this.#coordinators.delete(JSON.stringify(subject))
         throw error
       }
     })
@@ -272,7 +276,9 @@ export class KafkaClient {
    * Returns the pauses for a retry loop of the caller. After the client's timeout there are no more pauses.
    */
   pauses(): Backoff {
-    const isClusterUp = async () => this.#members.length > 1 && this.#preferAnotherBroker(this.view.clusterId)
+    // A client that has only asked for a coordinator does not know the members yet.
+    const isClusterUp = async () =>
+      this.#hasConnected && this.#members.length !== 1 && this.#preferAnotherBroker(this.view.clusterId)
     return new Backoff(this.clock, this.timeoutMs, isClusterUp)
   }
 
@@ -404,12 +410,15 @@ export class KafkaClient {
     return (await this.#probing) !== undefined
   }
 
-  /** Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. */
+  /**
+   * Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. Without a
+   * `clusterId`, the client has only its bootstrap addresses, and trusts each of them.
+   */
   async #probe(address: BrokerAddress, clusterId: string | null): Promise<BrokerConnection> {
     const connection = await this.#connect(address)
     const answer = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
     // `toAny` must not find this connection later.
-    if (answer.clusterId !== clusterId) connection.close()
+    if (clusterId !== null && answer.clusterId !== clusterId) connection.close()
     if (!connection.isOpen || answer.controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
     this.view.update(answer)
     return connection

@@ -116,7 +116,10 @@ export class PartitionFetcher {
       if (this.#isStopped) throw new Error('the reader has stopped')
     },
   }
-  /** The pauses for each broker that has gone silent. The responses of the others must not restart them. */
+  /**
+   * The pauses for each broker that has gone silent, while it is the source of a partition. The responses of
+   * the others must not restart them.
+   */
   readonly #silences = new Map<number, Backoff>()
   #responseBytes = 0
   #decompressedBytes = 0
@@ -191,6 +194,7 @@ export class PartitionFetcher {
   #fetchIdle(): void {
     const bySource = new Map<number, Progress[]>()
     for (const one of this.#progress.values()) addToList(bySource, this.#sourceOf(one), one)
+    for (const source of this.#silences.keys()) if (!bySource.has(source)) this.#silences.delete(source)
     for (const [source, asked] of bySource) {
       if (this.#busy.has(source)) continue
       const pending: Pending = {}

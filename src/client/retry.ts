@@ -72,11 +72,13 @@ export class Backoff {
 
   /**
    * Like `next`, but returns false at once if another attempt would not help. It takes a whole timeout to
-   * notice a silent broker, so the timeout then begins again, once. An attempt that has taken two timeouts
-   * has had that chance in a loop of its own.
+   * notice a silent broker, so the timeout then begins again, once. If the wait began after the deadline, the
+   * attempt has had that chance in a loop of its own.
    */
   async after(error: unknown, mayPass = isTemporary): Promise<boolean> {
-    if (isSilence(error) && !this.#hasFailedOver && this.#clock.mono() < this.#deadline + this.#timeoutMs) {
+    const beganInTime = ({ waitedMs = this.#timeoutMs }: ConnectionError) =>
+      this.#clock.mono() - waitedMs < this.#deadline
+    if (isSilence(error) && !this.#hasFailedOver && beganInTime(error)) {
       this.#hasFailedOver = true
       if (await this.#isClusterUp()) {
         this.#deadline = this.#clock.mono() + this.#timeoutMs
