@@ -107,6 +107,9 @@ const lookUps: Partial<Record<ErrorName, string>> = {
   BROKER_ID_NOT_REGISTERED: 'loggerhead cluster info shows the brokers',
   KAFKA_STORAGE_ERROR: "the broker's log and loggerhead check say why",
   TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
+  GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
+    'this user lacks a right to the transactional id; see loggerhead acl create --help',
 }
 
 /**
@@ -126,9 +129,6 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   COORDINATOR_NOT_AVAILABLE: 'the brokers are still starting, or too few are running',
   LEADER_NOT_AVAILABLE: 'too few brokers of this partition are running; see loggerhead cluster health',
   NOT_CONTROLLER: 'too few brokers are running; see loggerhead cluster health',
-  GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
-  TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-    'this user lacks a right to the transactional id; see loggerhead acl create --help',
   LOG_DIR_NOT_FOUND: 'loggerhead cluster log-dirs list shows the directories of each broker',
   DELEGATION_TOKEN_AUTH_DISABLED: 'all brokers need the setting delegation.token.secret.key',
   DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 'log in as a user, and not with a token',

@@ -10,7 +10,7 @@ import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
 import type { Decompressor } from '../protocol/decompressor.ts'
-import { ErrorCode, type ErrorName, KafkaError } from '../protocol/errors.ts'
+import { ErrorCode, type ErrorName, errorName, KafkaError } from '../protocol/errors.ts'
 import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
@@ -268,7 +268,10 @@ export class KafkaClient {
   retry<T>(attempt: () => Promise<T>): Promise<T> {
     return retrying(this.pauses(), attempt, error => {
       const mayBeCutOff = error instanceof KafkaError && CUT_OFF_ERRORS.has(error.error)
-      if (mayBeCutOff && !this.#options.route) this.refresh([]).catch(() => {})
+      if (!mayBeCutOff || this.#options.route) return
+      // The next attempt must not overtake the search for the controller.
+      if (error.error === 'NOT_CONTROLLER') this.view.controllerId = -1
+      this.refresh([]).catch(() => {})
     })
   }
 
@@ -441,7 +444,10 @@ export class KafkaClient {
       typeof subject === 'string' ? [subject, GROUP_KEY] : [subject.transactionalId, TRANSACTION_KEY]
     const answer = await connection.request(FindCoordinator, { key, keyType, coordinatorKeys: [key] })
     const found = answer.coordinators[0] ?? answer
-    requireSuccess(found.errorCode, found.errorMessage)
+    // Brokers do not say for which name a right is missing.
+    const isDenied = errorName(found.errorCode)?.endsWith('AUTHORIZATION_FAILED')
+    const denial = `access to the ${keyType === GROUP_KEY ? 'group' : 'transactional id'} ${key} is denied`
+    requireSuccess(found.errorCode, isDenied ? denial : found.errorMessage)
     return found
   }
 }
