@@ -423,6 +423,8 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   await using mails = await openQueue({ ...as('app'), topic: 'mails' })
   await expect(mails.add({ delayMs: 0 })).rejects.toThrow('access to mails.schedules is denied')
   await allow('app', 'create,write --topic mails.schedules')
+  await expect(mails.add({ delayMs: 0 })).rejects.toThrow('CREATE on it, and DESCRIBE_CONFIGS on mails')
+  await allow('app', 'describe-configs --topic mails')
   await mails.add({ value: 'due', delayMs: 0 })
 
   const [errors, values]: [string[], string[]] = [[], []]
@@ -431,8 +433,9 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
     await using _worker = await work(options, job => values.push(String(job.value)))
     await expect.poll(() => errors).toContainEqual(expect.stringContaining(text))
   }
-  await allow('mailer', 'read,alter-configs --group mailer')
   await allow('mailer', 'read --topic mails')
+  await expect(work({ ...options, from: undefined }, () => {})).rejects.toThrow('access to the group mailer')
+  await allow('mailer', 'read,alter-configs --group mailer')
   await expectError('access to mails.schedules is denied. Allow it, or set schedules: false')
   await allow('mailer', 'read,write --topic mails.schedules')
   await expectError('READ on the group mails.schedules')
@@ -450,6 +453,41 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   await allow('mailer', 'write --topic mails', 'deny')
   await Promise.all(Array.from({ length: 40 }, () => mails.add({ delayMs: 0 })))
   await expect.poll(() => values).toHaveLength(41)
+})
+
+test('a worker that cannot mark a job as done does not run it, and uses the rights that it gets later', {
+  tags: ['system'],
+}, async () => {
+  const principal = 'User:app'
+  const acls = [
+    { principal, topic: 'mails', allow: ['read', 'write'] },
+    { principal, topic: 'mails.schedules', allow: 'read' },
+    { principal, group: '*', allow: 'read' },
+    { principal, transactionalId: '*', allow: 'write' },
+  ] as const
+  const users = { admin: 'secret', app: 'secret' }
+  await using broker = await createBroker({ topics: ['mails'], users, apply: { acls }, config: AUTHORIZER })
+  const as = (username: string) =>
+    ({ brokers: [broker.address], sasl: { mechanism: 'PLAIN', username, password: 'secret' } }) as const
+  const admin = async (line: string) => {
+    const args = [...line.split(' '), '--user', 'admin', '-b', broker.address]
+    return (await runCommand(args, { env: { LOGGERHEAD_PASSWORD: 'secret' } })).lines.join()
+  }
+  const [errors, values]: [string[], string[]] = [[], []]
+  const onError = (error: Error) => errors.push(error.message)
+  await using _worker = await work({ ...as('app'), ...group, from: undefined, onError }, job =>
+    values.push(String(job.value)),
+  )
+  await using mails = await openQueue({ ...as('admin'), topic: 'mails' })
+  await mails.add({ value: 'due', delayMs: 0 })
+  await expect.poll(() => errors).toContainEqual(expect.stringContaining('mails.schedules is denied'))
+  expect(errors).toContainEqual(expect.stringContaining('a crash can repeat them'))
+  await admin(`acl create --allow-principal ${principal} --operation write --topic mails.schedules`)
+  await admin(`acl create --allow-principal ${principal} --operation alter-configs --group mailer`)
+  await expect.poll(() => mails.scheduled(), { timeout: 30_000 }).toEqual([])
+  await expect.poll(() => admin('config get group mailer'), { timeout: 30_000 }).toContain('read_committed')
+  await broker.waitForNoLag('mailer')
+  expect(values).toEqual(['due'])
 })
 
 test('a worker does not start without its topic, its group or its broker', async () => {

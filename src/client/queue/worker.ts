@@ -128,7 +128,8 @@ class JobRunner implements Worker {
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
   readonly #overdue = new Map<ShareDelivery, Timer>()
   #scheduler: JobScheduler | undefined
-  #isolationError: Error | undefined
+  /** Whether the group is known to have an isolation level. */
+  #isIsolated = false
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -161,7 +162,7 @@ class JobRunner implements Worker {
       await Promise.all([
         configureShareGroup(this.#client, this.#options),
         // A worker can run jobs although it does not reach the controller.
-        this.#skipAbortedJobs().catch(error => (this.#isolationError = error)),
+        this.#ensureIsolation(),
       ])
       await this.#consumer.start()
     } catch (error) {
@@ -173,7 +174,7 @@ class JobRunner implements Worker {
     if (schedules)
       this.#scheduler = new JobScheduler(this.#client, {
         topics: [...new Set(topics)],
-        findIsolationError: () => this.#isolationError,
+        ensureIsolation: () => this.#ensureIsolation(),
         onError,
       })
   }
@@ -189,22 +190,30 @@ class JobRunner implements Worker {
 
   /**
    * By default, a share group also gets the jobs of aborted transactions, and so would run scheduled ones
-   * twice. Only scheduled jobs make a refusal an error.
+   * twice. Resolves with the error, if any: only scheduled jobs make it worth a report.
    */
-  async #skipAbortedJobs(): Promise<void> {
+  async #ensureIsolation(): Promise<Error | undefined> {
     const { group, topics, config = {} } = this.#options
-    if (ISOLATION in config) return
+    if (this.#isIsolated || ISOLATION in config) return undefined
     const defaults = { group, topics, config: { [ISOLATION]: 'read_committed' }, keepsChosen: true }
-    this.#isolationError = await refusalOf(configureShareGroup(this.#client, defaults))
+    try {
+      await configureShareGroup(this.#client, defaults)
+      this.#isIsolated = true
+      return undefined
+    } catch (error) {
+      return error as Error
+    }
   }
 
   /** After a reset, the options count as they do at the start. */
   async #restoreSettings(): Promise<void> {
+    this.#isIsolated = false
     await this.#client.refresh(this.#options.topics)
-    const [refusal] = await Promise.all([
+    const [refusal, isolationError] = await Promise.all([
       refusalOf(configureShareGroup(this.#client, this.#options)),
-      this.#skipAbortedJobs(),
+      this.#ensureIsolation(),
     ])
+    if (isolationError && !isFinalResponse(isolationError)) throw isolationError
     if (refusal && !this.#closing) this.#options.onError(refusal)
   }
 

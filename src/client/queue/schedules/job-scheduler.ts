@@ -21,8 +21,8 @@ import { SCHEDULE_PARTITIONS, scheduleTopicOf } from './schedule-topic.ts'
 
 export interface JobSchedulerOptions {
   readonly topics: readonly string[]
-  /** Returns why the worker's group may get the jobs of aborted transactions, if it may. */
-  findIsolationError(): Error | undefined
+  /** Keeps the jobs of aborted transactions from the worker's group. Resolves with the error if it cannot. */
+  ensureIsolation(): Promise<Error | undefined>
   /** Must not throw. */
   onError(error: Error): void
 }
@@ -156,8 +156,6 @@ class SchedulerMember {
       this.isDenied ||= isDenial
       options.onError(new Error(`scheduled jobs of ${queue}: ${explain(cause, name)}`, { cause }))
     }
-    const isolationError = options.findIsolationError()
-    if (isolationError) this.#report(new Error(`a crash can repeat them: ${isolationError.message}`))
     this.#membership = new GroupMembership(this.#client, {
       group: name,
       topics: [name],
@@ -169,6 +167,7 @@ class SchedulerMember {
       },
     })
     void this.#run()
+    void this.#isolate(options)
   }
 
   close(): Promise<void> {
@@ -193,6 +192,16 @@ class SchedulerMember {
     )
     if (isEmpty) await this.#own(SCHEDULE_PARTITIONS)
     await this.#loop.run(() => this.#step(), this.#report)
+  }
+
+  /** The right may be granted later, or the controller may come back. */
+  async #isolate(options: JobSchedulerOptions): Promise<void> {
+    for (let times = 0; !this.#loop.isStopped; times++) {
+      const error = await options.ensureIsolation()
+      if (!error || this.#loop.isStopped) return
+      if (times === 0) this.#report(new Error(`a crash can repeat them: ${error.message}`))
+      await this.#loop.pause(backoffMs(times, DENIED))
+    }
   }
 
   async #step(): Promise<void> {

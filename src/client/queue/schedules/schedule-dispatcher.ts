@@ -54,6 +54,7 @@ export class ScheduleDispatcher {
   #jobsMax = ROUND.jobs
   #bytesMax = FIRST_ROUND_BYTES
   #refreshesMs = 0
+  #hasCommitted = false
   #transaction: Promise<unknown> = Promise.resolve()
 
   /** Takes the partition over, and reads it. The log must have the same client. */
@@ -188,8 +189,11 @@ export class ScheduleDispatcher {
     const { topic, partition } = this.#log
     const producer = this.#producer
     try {
-      for (const record of deliveries) await producer.send(this.#log.queue, record)
       for (const record of marks) await producer.send(topic, { ...record, partition })
+      // Some groups read aborted transactions. They would get the jobs again at each attempt of a dispatcher
+      // that cannot write its marks, as without the right to.
+      if (!this.#hasCommitted) await producer.flush()
+      for (const record of deliveries) await producer.send(this.#log.queue, record)
       await producer.flush()
     } catch (error) {
       // An open transaction would hold back all later jobs of the queue.
@@ -198,6 +202,7 @@ export class ScheduleDispatcher {
       throw isRecordError(error) ? new RefusedJob(errorMessageOf(error), { cause: error }) : error
     }
     await producer.commit()
+    this.#hasCommitted = true
   }
 
   #refusal(name: string, { message, cause }: RefusedJob, outcome: string): Error {

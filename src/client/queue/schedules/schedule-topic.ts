@@ -4,7 +4,7 @@
  * All records of an id must be in one partition for ever. So an id's partition depends on a constant, and not
  * on the size of the topic, which an operator can change.
  */
-import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { ErrorCode, type ErrorName, KafkaError } from '../../../protocol/errors.ts'
 import { describeConfigs } from '../../admin/configs.ts'
 import type { KnownTopic } from '../../cluster-view.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
@@ -36,7 +36,7 @@ export function schedulePartitionOf(id: string): number {
 export async function findScheduleTopic(client: KafkaClient, queue: string): Promise<KnownTopic | undefined> {
   const name = scheduleTopicOf(queue)
   const topic = await requireNamedTopic(client, name, false).catch(error => {
-    if (!(error instanceof KafkaError && error.error === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+    if (!hasName(error, 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
   })
   if (!topic) return undefined
   const { length } = topic.partitions
@@ -51,7 +51,7 @@ export async function findScheduleTopic(client: KafkaClient, queue: string): Pro
 export async function ensureScheduleTopic(client: KafkaClient, queue: string): Promise<void> {
   const name = scheduleTopicOf(queue)
   if (!(await findScheduleTopic(client, queue))) await createScheduleTopic(client, queue)
-  const policy = (await readSettings(client, name, ['cleanup.policy'])).get('cleanup.policy') ?? 'compact'
+  const policy = (await findCleanupPolicy(client, name)) ?? 'compact'
   if (policy === 'compact') return
   const remedy = `loggerhead config set topic ${name} cleanup.policy=compact`
   throw new Error(`${name} has cleanup.policy=${policy}, which would delete scheduled jobs: run ${remedy}`)
@@ -65,28 +65,49 @@ async function createScheduleTopic(client: KafkaClient, queue: string): Promise<
     partitions: SCHEDULE_PARTITIONS.length,
     // During a reassignment, a partition has more replicas than usual.
     replicationFactor: Math.min(...client.view.topics.get(queue)!.partitions.map(p => p.replicas.length)),
-    configs: new Map([...(await readSettings(client, queue, INHERITED)), ...Object.entries(SETTINGS)]),
   }
-  await client.retry(async () => {
-    await client.refresh([]) // the controller may have changed
-    const { error } = (await createTopics(client, [topic]))[0]!
-    if (error && error.error !== 'TOPIC_ALREADY_EXISTS')
-      throw new KafkaError(error.error, `cannot create ${name} for scheduled jobs: ${error.message}`)
-  })
+  try {
+    await client.retry(async () => {
+      await client.refresh([]) // the controller may have changed
+      const configs = new Map([...(await readInherited(client, queue)), ...Object.entries(SETTINGS)])
+      const { error } = (await createTopics(client, [{ ...topic, configs }]))[0]!
+      if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
+    })
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error
+    const rights = `this user needs CREATE on it, and DESCRIBE_CONFIGS on ${queue}, whose settings it gets`
+    const reason = error.error === 'TOPIC_AUTHORIZATION_FAILED' ? rights : error.message
+    throw new KafkaError(error.error, `cannot create ${name} for scheduled jobs: ${reason}`)
+  }
   await waitForMetadata(client, [name], ({ errorCode }) => errorCode === ErrorCode.NONE)
   await requireNamedTopic(client, name, false)
 }
 
-/** Returns the settings that were chosen for a topic, or none if the user may not see them. */
-async function readSettings(client: KafkaClient, name: string, names: readonly string[]) {
-  try {
-    const settings = await client.retry(() => describeConfigs(client, { type: 'topic', name }, names))
-    const chosen = settings.filter(setting => setting.source === 'topic' || !INHERITED.includes(setting.name))
-    return new Map(chosen.map(setting => [setting.name, String(setting.value)]))
-  } catch (error) {
+/** Without them, scheduled jobs would be less durable than the others, or smaller. */
+async function readInherited(client: KafkaClient, queue: string): Promise<[string, string][]> {
+  const settings = await describeConfigs(client, { type: 'topic', name: queue }, INHERITED).catch(error => {
     // The broker that answers may not know a new topic yet.
-    const isHidden = /^(TOPIC_AUTHORIZATION_FAILED|UNKNOWN_TOPIC_OR_PARTITION)$/
-    if (error instanceof KafkaError && isHidden.test(error.error)) return new Map<string, string>()
+    if (hasName(error, 'UNKNOWN_TOPIC_OR_PARTITION'))
+      throw new KafkaError('LEADER_NOT_AVAILABLE', error.message)
+    throw error
+  })
+  return settings.filter(({ source }) => source === 'topic').map(({ name, value }) => [name, String(value)])
+}
+
+/** Returns undefined if the user may not see the policy, or if the broker does not know the new topic yet. */
+async function findCleanupPolicy(client: KafkaClient, name: string): Promise<string | undefined> {
+  try {
+    const [policy] = await client.retry(() =>
+      describeConfigs(client, { type: 'topic', name }, ['cleanup.policy']),
+    )
+    return policy?.value ?? undefined
+  } catch (error) {
+    if (hasName(error, 'TOPIC_AUTHORIZATION_FAILED') || hasName(error, 'UNKNOWN_TOPIC_OR_PARTITION'))
+      return undefined
     throw error
   }
+}
+
+function hasName(error: unknown, name: ErrorName): error is KafkaError {
+  return error instanceof KafkaError && error.error === name
 }
