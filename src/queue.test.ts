@@ -4,6 +4,7 @@ import { NodeClock } from './base/node/node-clock.ts'
 import { NodeNetwork } from './base/node/node-network.ts'
 import { NodeRandom } from './base/node/node-random.ts'
 import { errorOf } from './client/error-response.ts'
+import { deleteGroup } from './client/groups.ts'
 import { KafkaClient } from './client/kafka-client.ts'
 import { fetchShareOffsets } from './client/share/share-offsets.ts'
 import { createBroker, createCluster } from './index.ts'
@@ -251,6 +252,45 @@ test('after a full reset, a member of another library has waited for the topics 
   await broker.reset()
   await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: topics })
   await expect.poll(() => startsOf(client)).toEqual({ dropped: -1, added: 0 })
+})
+
+test('a member that leaves after a full reset waits for no topic, although it stays connected', async () => {
+  await using broker = await createBroker({ topics: ['mails'] })
+  const [gone, next] = [connectTo(broker.port), connectTo(broker.port)]
+  await heartbeat(gone, { memberEpoch: 0, subscribedTopicNames: ['mails'] })
+  await broker.reset()
+  await expect(heartbeat(gone, { memberEpoch: -1, subscribedTopicNames: [] })).rejects.toThrow()
+  await heartbeat(next, { memberEpoch: 0, subscribedTopicNames: ['mails'] })
+  await expect.poll(() => startsOf(next)).toEqual({ mails: -1 })
+})
+
+test('a topic that a member has read is not read again from its start after its group was deleted', async () => {
+  await using broker = await createBroker()
+  const client = connectTo(broker.port)
+  const subscribedTopicNames = ['mails']
+  const { memberEpoch } = await heartbeat(client, { memberEpoch: 0, subscribedTopicNames })
+  await broker.createTopic('mails')
+  const member = { memberEpoch, subscribedTopicNames }
+  const beat = async () => Object.assign(member, await heartbeat(client, member)).assignment?.topicPartitions
+  await expect.poll(beat).toHaveLength(1)
+  await broker.expireMember('mailer', 'a')
+  expect(await deleteGroup(client, 'mailer')).toBeUndefined()
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames })
+  await expect.poll(() => startsOf(client)).toEqual({ mails: -1 })
+})
+
+test('a worker keeps its settings and its jobs if a full reset comes just before it joins', async () => {
+  await using broker = await createBroker({ topics: ['mails'] })
+  const loading = broker.faults.error('ShareGroupHeartbeat', 'COORDINATOR_LOAD_IN_PROGRESS')
+  const values: string[] = []
+  const starting = work({ brokers: [broker.address], ...group }, job => values.push(String(job.value)))
+  await expect.poll(() => loading.hits).toBeGreaterThan(2)
+  await broker.reset()
+  await broker.produce('mails', { value: 'mail' })
+  await using _worker = await starting
+  await expect.poll(() => values).toEqual(['mail'])
+  const { lines } = await runCommand(['config', 'get', 'group', 'mailer', '-b', broker.address])
+  expect(lines.join()).toContain('read_committed')
 })
 
 test('a worker restores its settings although the first attempts fail, and a topic disappears', {

@@ -15,13 +15,17 @@ import type { ConsumerObserver } from '../broker/dispatch/broker-context.ts'
 import type { FetchSessionPartition } from '../broker/fetching/fetch-sessions.ts'
 import type { RequestContext } from '../broker/requests/request-context.ts'
 import type { ClientSession } from '../broker/requests/session.ts'
-import { JOIN_EPOCH, LEAVE_EPOCH } from '../coordinator/groups/heartbeat/members.ts'
+import { JOIN_EPOCH } from '../coordinator/groups/heartbeat/members.ts'
 import type { ShareHeartbeat } from '../coordinator/groups/share/share-group.ts'
+import { fitsTopicName } from '../storage/log/segment-names.ts'
+
+/** The most topics that are remembered for one member. The memory of groups does not count them. */
+const AWAITED_TOPICS_MAX = 1_000
 
 interface Activity {
   join?: { readonly groupId: string; readonly owned?: string; readonly at: number }
-  /** The id of each subscribed topic when the member subscribed. Undefined if it did not exist. */
-  share?: { readonly groupId: string; readonly topicIds: ReadonlyMap<string, string | undefined> } | undefined
+  /** The id by which the member knows each subscribed topic. Undefined if it did not exist. */
+  share?: { readonly groupId: string; readonly topicIds: Map<string, string | undefined> } | undefined
   fetch?: {
     readonly clientId: string
     readonly partitions: readonly FetchSessionPartition[]
@@ -48,16 +52,29 @@ export class ConsumerActivity implements ConsumerObserver {
     activity.join = { groupId, owned: text, at: ++this.#sequence }
   }
 
-  onShareHeartbeat({ session, broker }: RequestContext, request: ShareHeartbeat): void {
-    const { groupId, memberEpoch, subscribedTopicNames: names } = request
+  onShareHeartbeat(
+    { session, broker }: RequestContext,
+    { groupId, memberEpoch, subscribedTopicNames }: ShareHeartbeat,
+    assigned: readonly { topicId: string }[],
+  ): void {
+    const { metadata } = broker.cluster
     const activity = this.#activityOf(session)
-    if (memberEpoch === LEAVE_EPOCH) activity.share = undefined
-    else if (names) {
+    if (subscribedTopicNames) {
+      // A reset may have come while the response waited. So only an assignment replaces an id.
       const earlier = memberEpoch === JOIN_EPOCH ? undefined : activity.share?.topicIds
       const idOf = (name: string) =>
-        earlier?.has(name) ? earlier.get(name) : broker.cluster.metadata.findTopic(name)?.topicId
+        earlier?.has(name) ? earlier.get(name) : metadata.findTopic(name)?.topicId
+      const names = subscribedTopicNames.filter(fitsTopicName).slice(0, AWAITED_TOPICS_MAX)
       activity.share = { groupId, topicIds: new Map(names.map(name => [name, idOf(name)])) }
     }
+    for (const { topicId } of assigned) {
+      const name = metadata.findTopicById(topicId)?.name ?? ''
+      if (activity.share?.topicIds.has(name)) activity.share.topicIds.set(name, topicId)
+    }
+  }
+
+  onShareLeave({ session }: RequestContext): void {
+    this.#activityOf(session).share = undefined
   }
 
   outdatedTopicsOf({ broker }: RequestContext, groupId: string): Set<string> {

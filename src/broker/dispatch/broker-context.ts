@@ -123,8 +123,13 @@ export interface ConsumerObserver {
   onJoin(context: RequestContext, groupId: string): void
   /** Receives the partitions or the active tasks that a member says it owns. Null means "as before". */
   onHeartbeat(context: RequestContext, groupId: string, owned: object | null): void
-  /** Receives each heartbeat that a share group has accepted. */
-  onShareHeartbeat(context: RequestContext, request: ShareHeartbeat): void
+  /** Receives each heartbeat of a member that stays in a share group, with the topics in its response. */
+  onShareHeartbeat(
+    context: RequestContext,
+    request: ShareHeartbeat,
+    assigned: readonly { topicId: string }[],
+  ): void
+  onShareLeave(context: RequestContext): void
   /** Returns the topics that were created since a connected member of a share group subscribed to them. */
   outdatedTopicsOf(context: RequestContext, groupId: string): ReadonlySet<string>
   /** Receives all partitions of a fetch, also those that only its session names. */

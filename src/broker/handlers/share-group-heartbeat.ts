@@ -2,7 +2,7 @@
  * ShareGroupHeartbeat: lets a member join a share group, stay in it and leave it, and returns the partitions
  * from which it shall fetch (KIP-932).
  */
-import { JOIN_EPOCH } from '../../coordinator/groups/heartbeat/members.ts'
+import { JOIN_EPOCH, LEAVE_EPOCH } from '../../coordinator/groups/heartbeat/members.ts'
 import type { ShareHeartbeat } from '../../coordinator/groups/share/share-group.ts'
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
 import { AclOperation } from '../../security/acl.ts'
@@ -20,12 +20,15 @@ export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
     try {
       requireHeartbeatRights(context, 'share', request.subscribedTopicNames ?? [])
       const { groups, consumerObserver } = context.broker
+      // A member that the group has forgotten is gone too, although it gets an error.
+      if (request.memberEpoch === LEAVE_EPOCH) consumerObserver?.onShareLeave(context)
       const response = await groups.shareHeartbeat(request, {
         ...groupContextOf(context),
         roundTripMs: heartbeatRoundTripOf(context),
         awaitedTopics: findAwaitedTopics(request, context),
       })
-      consumerObserver?.onShareHeartbeat(context, request)
+      if ('assignment' in response)
+        consumerObserver?.onShareHeartbeat(context, request, response.assignment?.topicPartitions ?? [])
       return response
     } catch (error) {
       return { memberEpoch: 0, heartbeatIntervalMs: 0, ...heartbeatErrorOf(error, request, context) }
@@ -37,17 +40,18 @@ export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
  * Returns the topics of a join that a running member of the group has not seen yet. A member can tell which
  * ones it knows, and an embedded broker knows that of all members that have outlived a reset.
  */
-function findAwaitedTopics(request: ShareHeartbeat, context: HandlerContext): string[] {
+function findAwaitedTopics(request: ShareHeartbeat, context: HandlerContext): Set<string> {
   const { groupId, memberEpoch, subscribedTopicNames, knownTopicIds } = request
-  if (memberEpoch !== JOIN_EPOCH) return []
+  if (memberEpoch !== JOIN_EPOCH) return new Set()
   const { cluster, consumerObserver } = context.broker
   const known = knownTopicIds && new Set(knownTopicIds)
   const outdated = consumerObserver?.outdatedTopicsOf(context, groupId)
-  return (subscribedTopicNames ?? []).filter(name => {
+  const names = subscribedTopicNames?.filter(name => {
     const topic = cluster.metadata.findTopic(name)
     if (!topic) return false
     // This moves the group's start, so it needs the same right as AlterShareGroupOffsets.
     const isNew = known?.has(topic.topicId) === false && isAllowedOnTopic(context, AclOperation.READ, name)
     return isNew || outdated?.has(name)
   })
+  return new Set(names)
 }

@@ -3,8 +3,8 @@
  *
  * Every heartbeat names the topics, so every response has the assignment, and a lost response does no harm.
  * A member that the coordinator has forgotten or fenced joins again. Its locks do not depend on that: they
- * belong to its sessions with the leaders. It then tells Loggerhead which topics it knows, so that the group
- * reads those that were created meanwhile from their start, whatever its settings are.
+ * belong to its sessions with the leaders. With each join it tells Loggerhead which topics it knows, so that
+ * the group reads those that were created meanwhile from their start, whatever its settings are.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -22,8 +22,8 @@ export interface ShareMemberOptions {
   /** Called with the first assignment after each join, and with each one that differs from the last. */
   assigned(assignment: ShareAssignment): void
   /**
-   * Called if the coordinator has forgotten the member and its topics are new, as after a reset. `assigned`
-   * waits for it. If it rejects, the next heartbeat calls it again.
+   * Called if the member has joined and finds that its topics are new, as after a reset. `assigned` waits for
+   * it. If it rejects, the next heartbeat calls it again.
    */
   restoring?: (() => Promise<void>) | undefined
   /** Called when a heartbeat has failed. The member keeps sending them. */
@@ -46,8 +46,8 @@ export class ShareMember {
   #epoch = JOIN_EPOCH
   /** The last assignment, as JSON. */
   #assignment = ''
-  /** Whether the coordinator has forgotten the member since it last got partitions. */
-  #hasRejoined = false
+  /** Whether the member has had no partitions since it joined. A reset can precede even its first join. */
+  #isNew = true
   #intervalMs = 0
   #eagerBeats = 0
   #timer: Timer | undefined
@@ -85,9 +85,9 @@ export class ShareMember {
     const assignment = answer.assignment?.topicPartitions
     if (!assignment || JSON.stringify(assignment) === this.#assignment) return
     const created = assignment.filter(({ topicId }) => !this.#knownTopicIds.has(topicId))
-    if (this.#hasRejoined && created.length > 0 && !this.#isLeaving) await this.#options.restoring?.()
+    if (this.#isNew && created.length > 0 && !this.#isLeaving) await this.#options.restoring?.()
     for (const { topicId } of created) this.#knownTopicIds.add(topicId)
-    if (assignment.length > 0) this.#hasRejoined = false
+    if (assignment.length > 0) this.#isNew = false
     this.#assignment = JSON.stringify(assignment)
     this.#options.assigned(assignment)
   }
@@ -104,7 +104,7 @@ export class ShareMember {
           if (this.#epoch !== JOIN_EPOCH && isForgotten(error)) {
             this.#epoch = JOIN_EPOCH
             this.#assignment = ''
-            this.#hasRejoined = true
+            this.#isNew = true
           } else if (!this.#isLeaving) this.#options.failed(error)
         })
         .finally(() => this.#beatLater())
@@ -118,7 +118,7 @@ export class ShareMember {
 
   #ask(memberEpoch: number, subscribedTopicNames: readonly string[] | null) {
     const { group, memberId } = this.#options
-    const knownTopicIds = this.#hasRejoined && memberEpoch === JOIN_EPOCH ? [...this.#knownTopicIds] : null
+    const knownTopicIds = memberEpoch === JOIN_EPOCH ? [...this.#knownTopicIds] : null
     const body = { groupId: group, memberId, memberEpoch, subscribedTopicNames, knownTopicIds }
     return this.#client.askCoordinator(group, ShareGroupHeartbeat, body, answer => {
       const error = errorOf(answer.errorCode, answer.errorMessage)

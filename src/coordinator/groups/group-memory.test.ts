@@ -91,6 +91,27 @@ describe('a group in which the coordinator assigns', () => {
   })
 })
 
+describe('a share group', () => {
+  test('refuses a member whose partitions have no room, and so never takes an old topic for a new one', async () => {
+    const script = await scriptAfter('topic u 5000')
+    expect(await script.run('worker a topics=u', 'describe')).toEqual([
+      'a: GROUP_MAX_SIZE_REACHED',
+      'no group',
+    ])
+    script.memoryBytes *= 100
+    expect(await script.run('failover', 'worker a topics=u', 'states')).toContain(
+      'u0 begins at -1 in state epoch 0',
+    )
+  })
+
+  test('reads a new topic from its start, although it had no room for it at first', async () => {
+    const script = await scriptAfter('worker a topics=u', 'topic u 5000')
+    expect(await script.run('beat a', 'states')).toEqual(['a: epoch 3'])
+    script.memoryBytes *= 100
+    expect(await script.run('advance 5000', 'beat a', 'states')).toContain('u0 begins at 0 in state epoch 0')
+  })
+})
+
 describe('classic groups', () => {
   async function open() {
     const opened = await openCoordinator({ settings: { memoryBytes: () => MEMORY_BYTES } })

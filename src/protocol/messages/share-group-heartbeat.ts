@@ -14,8 +14,8 @@ export const ShareGroupHeartbeat = api(76, 'ShareGroupHeartbeat', {
     rackId: string.nullable().default(null),
     subscribedTopicNames: arrayOf(string).nullable().default(null),
     /**
-     * Loggerhead's own, in the join of a member that the coordinator has forgotten: the ids that its topics
-     * have had so far. A subscribed topic with another id was created while the member waited for it.
+     * Loggerhead's own, in a join: the ids that the member's topics have had so far. A subscribed topic with
+     * another id was created while the member waited for it.
      */
     knownTopicIds: arrayOf(uuid).nullable().default(null).tagged(OWN_TAGS),
   },

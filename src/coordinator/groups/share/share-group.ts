@@ -8,6 +8,9 @@
  * others get all partitions. Otherwise a few workers that were killed would stop some of them for 45 seconds.
  *
  * A share group has no committed offsets. It never expires, and never changes its type.
+ *
+ * Invariant: a subscription is stored together with those of its topics that exist. So any other subscribed
+ * topic was created while the group waited for it, and is read from its first record.
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
@@ -21,7 +24,6 @@ import {
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ShareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { fitsTopicName } from '../../../storage/log/segment-names.ts'
 import { subscribersByTopic } from '../assignors/assignor.ts'
 import { assignRoundRobin, membersPerPartition } from '../assignors/round-robin.ts'
 import { topicPartitionsOf } from '../consumer/consumer-records.ts'
@@ -31,7 +33,7 @@ import type { ClassicDescription } from '../group.ts'
 import { MEMORY_RETRY_MS } from '../group-memory.ts'
 import { NO_ITEMS, type TargetAssignment } from '../heartbeat/assignment.ts'
 import { type GroupWorld, HeartbeatGroup, type HeartbeatInput } from '../heartbeat/heartbeat-group.ts'
-import type { HeartbeatMember, MemberIdentity } from '../heartbeat/members.ts'
+import type { HeartbeatMember } from '../heartbeat/members.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import { keyedRecordOf, readMemberRecords, type StoredRecord } from '../heartbeat/record-format.ts'
 import type { HeartbeatClient } from '../heartbeat/request-checks.ts'
@@ -45,7 +47,7 @@ export interface ShareClient extends HeartbeatClient {
   /** Set if the client's heartbeats time out after one interval. */
   readonly roundTripMs?: number
   /** Subscribed topics for which a member has waited that is older than the group, as after a reset. */
-  readonly awaitedTopics?: readonly string[]
+  readonly awaitedTopics?: ReadonlySet<string>
 }
 
 /** The name of Kafka's only assignor for share groups. */
@@ -68,8 +70,6 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   /** The ids of the members that were silent at the last check. */
   #silent: ReadonlySet<string> = new Set()
   #checkAt = Number.NEGATIVE_INFINITY
-  /** The ids of the subscribed topics at the last look, by name. Undefined if a topic did not exist. */
-  #seen = new Map<string, string | undefined>()
   #askAt = Number.NEGATIVE_INFINITY
   /** When a group that had no memory for more partitions looks at its topics again. */
   #lookAt = Number.POSITIVE_INFINITY
@@ -88,8 +88,6 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     group.#topicsHash = metadataHash
     if (topics) group.#topics = ShareTopics.decode(topics)
     group.restore(epoch, readMemberRecords(shareFormat, records, BLANK_SHARE_MEMBER), records)
-    // A subscription is stored together with the topics that exist. So any other one was created later.
-    group.#markAwaited(group.#readers.keys())
     if (!group.#topics.isSettled) group.wake(world.clock.mono())
     return group
   }
@@ -120,7 +118,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   /** Handles a ShareGroupHeartbeat request whose epoch is not negative. */
-  heartbeat(request: ShareHeartbeat, { clientId, clientHost, roundTripMs, awaitedTopics = [] }: ShareClient) {
+  heartbeat(request: ShareHeartbeat, { clientId, clientHost, roundTripMs, awaitedTopics }: ShareClient) {
     const { memberId, memberEpoch, rackId, subscribedTopicNames: names } = request
     const heartbeat: HeartbeatInput<ShareMetadata> = {
       memberId,
@@ -135,8 +133,10 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
         subscribedTopicNames: names ? [...new Set(names)].sort() : before.subscribedTopicNames,
       }),
     }
-    const member = this.register(heartbeat, this.admit(heartbeat))
-    this.#markAwaited(awaitedTopics)
+    const known = this.admit(heartbeat)
+    const added = this.#findMissing(new Set(names?.filter(name => !this.#readers.has(name))))
+    const member = this.register(heartbeat, known, bytesOf(added))
+    this.#add(added, name => awaitedTopics?.has(name) ?? false)
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
     const missedResponse = memberEpoch !== member.current.epoch
     const isNews = this.progress(member, heartbeat) || missedResponse || names !== null
@@ -150,18 +150,6 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     }
   }
 
-  /** The last member may go before the group has seen a topic that was created for it. */
-  override leave(sender: MemberIdentity, memberEpoch: number): void {
-    this.members.require(sender)
-    this.#watchTopics()
-    super.leave(sender, memberEpoch)
-  }
-
-  override tick(): void {
-    if (this.size > 0) this.#watchTopics()
-    super.tick()
-  }
-
   /** Returns what the share coordinator must do. The caller must store the group's records before it asks. */
   takeChanges(): ShareStateChange[] {
     if (this.#topics.forgetDeleted(this.world.topics)) this.#writeTopics()
@@ -172,6 +160,10 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   onChanged(done: readonly ShareStateChange[], haveAllSucceeded: boolean): void {
     if (!haveAllSucceeded) this.#askAt = this.world.clock.mono() + RETRY_MS
     for (const change of done) this.#topics.onDone(change)
+    // A member may have subscribed while the old states were being deleted. It has not waited for the topic.
+    const deleted = done.filter(({ startOffset }) => startOffset === undefined)
+    const names = deleted.flatMap(({ topicId }) => this.world.topics.findTopicName(topicId) ?? [])
+    this.#add(this.#findMissing(names.filter(name => this.#readers.has(name))), () => false)
     if (done.length > 0) {
       this.#writeTopics()
       this.#watch.reset()
@@ -183,7 +175,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   /** Lets an operator move the offsets of some topics. Returns the state epoch for them. */
   beginAlteration(names: readonly string[]): number {
     this.requireEmpty()
-    if (!this.#initialize(names))
+    if (!this.#initialize(names, { isAwaited: false }))
       throw new KafkaError('GROUP_MAX_SIZE_REACHED', `The broker is full: ${this.world.memory.shortage}.`)
     this.invalidate('partitions-initialized', 'its offsets are altered')
     this.advance()
@@ -230,24 +222,14 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   protected refresh(): void {
-    if (this.#checkAt <= this.world.clock.mono()) this.#findSilent()
-    this.#watchTopics()
-  }
-
-  #watchTopics(): void {
     const { topics, clock } = this.world
+    if (this.#checkAt <= clock.mono()) this.#findSilent()
     if (!this.#watch.hasChanged(this.#readers) && clock.mono() < this.#lookAt) return
     const hash = metadataHashOf(topics, this.#readers.keys())
     if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
     if (this.#topics.forgetDeleted(topics)) this.#writeTopics()
-    const hasRoom = this.#initialize([...this.#readers.keys()])
-    this.#seen = new Map(
-      this.#readers
-        .keys()
-        .filter(fitsTopicName)
-        .map(name => [name, topics.findTopic(name)?.topicId]),
-    )
+    const hasRoom = this.#initialize(this.#readers.keys(), { isAwaited: true })
     this.#lookAt = hasRoom ? Number.POSITIVE_INFINITY : clock.mono() + MEMORY_RETRY_MS
     if (!hasRoom) this.addLogLine(`no room for more partitions, because ${this.world.memory.shortage}`)
   }
@@ -277,11 +259,10 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       this.members.find(memberId),
     )
     for (const name of names) if (adjustCount(this.#readers, name, 1) === 1) this.#watch.reset()
-    for (const name of old) {
-      if (adjustCount(this.#readers, name, -1) > 0) continue
-      this.#seen.delete(name)
-      this.#watch.reset()
-    }
+    const dropped = old.filter(name => adjustCount(this.#readers, name, -1) === 0)
+    if (dropped.length > 0) this.#watch.reset()
+    // The last reader may go before the group has seen a topic that was created for it.
+    this.#initialize(dropped, { isAwaited: true })
   }
 
   protected override isFree(): boolean {
@@ -303,23 +284,25 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   /**
    * Marks all partitions of some topics as initializing, unless they have a state. False if there is no room.
    */
-  #initialize(names: readonly string[]): boolean {
-    const missing = names.flatMap(name => {
+  #initialize(names: Iterable<string>, { isAwaited }: { isAwaited: boolean }): boolean {
+    const missing = this.#findMissing(names)
+    if (!this.world.memory.allows(this, bytesOf(missing))) return false
+    this.#add(missing, () => isAwaited)
+    return true
+  }
+
+  #findMissing(names: Iterable<string>): MissingTopic[] {
+    return [...names].flatMap(name => {
       const topic = this.world.topics.findTopic(name)
       const partitions = topic ? this.#topics.missingOf(topic.topicId, topic.partitions) : []
       return partitions.length === 0 ? [] : { name, topicId: topic!.topicId, partitions }
     })
-    const growth = PARTITION_BYTES * missing.reduce((sum, { partitions }) => sum + partitions.length, 0)
-    if (!this.world.memory.allows(this, growth)) return false
-    for (const { topicId, name, partitions } of missing)
-      this.#topics.add(topicId, name, partitions, this.#seen.has(name) && this.#seen.get(name) !== topicId)
-    if (missing.length > 0) this.#writeTopics()
-    return true
   }
 
-  /** Lets these topics begin at their first record, unless the group has a state for them. */
-  #markAwaited(names: Iterable<string>): void {
-    for (const name of names) if (fitsTopicName(name)) this.#seen.set(name, undefined)
+  #add(missing: readonly MissingTopic[], isAwaited: (name: string) => boolean): void {
+    for (const { topicId, name, partitions } of missing)
+      this.#topics.add(topicId, name, partitions, isAwaited(name))
+    if (missing.length > 0) this.#writeTopics()
   }
 
   #findSilent(): void {
@@ -348,5 +331,16 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 }
 
-/** A name has entries in `#readers` and `#seen`. Its text belongs to a member. */
+/** A name has an entry in `#readers`. Its text belongs to a member. */
 const READERS_BYTES = 96
+
+/** A topic with the partitions for which the group has no state. */
+interface MissingTopic {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly number[]
+}
+
+function bytesOf(missing: readonly MissingTopic[]): number {
+  return PARTITION_BYTES * missing.reduce((sum, { partitions }) => sum + partitions.length, 0)
+}
