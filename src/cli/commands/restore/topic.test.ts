@@ -21,6 +21,7 @@ import {
 import { createBroker, createCluster } from '../../../index.ts'
 import { TRANSACTION_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { buildBatch } from '../../../protocol/record.ts'
+import { openQueue, work } from '../../../queue.ts'
 import { requireIdentity } from '../../../storage/directory/data-folder.ts'
 import { withDirectory } from '../../../storage/directory/offline-directory.ts'
 import { KEEP_EVERYTHING } from '../../../storage/log/log-settings.ts'
@@ -353,3 +354,25 @@ test('refuses the options of a whole restore with --topic, and those of a cluste
   for (const options of ['--topic orders --data data', '--brokers localhost:9092', '--as copy'])
     expect((await runCommand(['restore', 'monday', ...options.split(' ')])).code).toBe(2)
 })
+
+test.each(['orders', 'orders.schedules'])(
+  '%s is restored only when the workers have stopped',
+  async topic => {
+    const { broker, folder, cli, backUp } = await start()
+    const brokers = [`127.0.0.1:${broker.port}`]
+    await using queue = await openQueue({ brokers, topic: 'orders' })
+    await queue.add({ value: 'now' })
+    await queue.add({ value: 'later', delayMs: 3_600_000 })
+    await backUp()
+    await using worker = await work({ brokers, group: 'billing', topics: ['orders'], onError() {} }, () => {})
+    await cli(`topic delete ${topic}`)
+    const restore = () => cli(`restore ${folder}/monday --topic ${topic}`)
+    expect(await restore()).toMatchObject({
+      code: 1,
+      notes: [expect.stringContaining('the workers of billing')],
+    })
+    await worker.close()
+    expect(await restore()).toMatchObject({ code: 0 })
+    expect(await queue.scheduled()).toHaveLength(1)
+  },
+)

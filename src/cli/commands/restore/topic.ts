@@ -12,8 +12,10 @@ import { type BackupPartition, readTopic } from '../../../backup/restore/stored-
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../../client/admin/configs.ts'
+import { findGroup, listGroups } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type OffsetBounds, readBounds } from '../../../client/offsets.ts'
+import { scheduleTopicOf } from '../../../client/queue/schedules/schedule-topic.ts'
 import {
   type AdminNewTopic,
   type CreatedTopic,
@@ -121,6 +123,7 @@ async function copyTopic(
   const gaps = sources.flatMap(({ gap }) => gap ?? [])
   requireWhole(run, gaps)
   const existing = await findTargets(run, name, sources)
+  await requireNoWorkers(run, name)
   const defaults = existing ? new Map() : await readDefaults(run, name)
   const wanted = newTopicOf(run, plan, topic, name, defaults)
   const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
@@ -184,6 +187,24 @@ async function findTargets({ client }: Run, topic: string, sources: readonly Bac
   if (targets.some(({ end }) => end > 0) && targets.every(({ producerId }) => producerId === undefined))
     throw new ForeignRecordsError(`${topic} has had records that are deleted now`)
   return targets
+}
+
+/**
+ * A share group reads a topic that it waits for from its start, so it would repeat finished jobs. And a
+ * worker would deliver each scheduled job whose cancellation or mark is not copied yet.
+ */
+async function requireNoWorkers({ client }: Run, name: string): Promise<void> {
+  const isAffected = (topic: string) => topic === name || scheduleTopicOf(topic) === name
+  for (const { group, type, state } of await listGroups(client)) {
+    if (type !== 'share' || state === 'Empty') continue
+    const described = await findGroup(client, group).catch(error => {
+      if (!(error instanceof KafkaError && error.error.endsWith('AUTHORIZATION_FAILED'))) throw error
+    })
+    if (described?.members.some(({ subscription }) => subscription?.topics.some(isAffected)))
+      throw new InputError(
+        `nothing was changed, because the workers of ${group} would run old jobs of ${name} again: stop them until the restore has ended`,
+      )
+  }
 }
 
 /** Returns the settings that a new topic would get. This needs no right to describe the brokers. */
