@@ -104,11 +104,13 @@ describe('a share group', () => {
     )
   })
 
-  test('reads a new topic from its start, although it had no room for it at first', async () => {
+  test('reads a new topic from its start, although it had no room while its members ran', async () => {
     const script = await scriptAfter('worker a topics=u', 'topic u 5000')
-    expect(await script.run('beat a', 'states')).toEqual(['a: epoch 3'])
+    expect(await script.run('beat a', 'leave a', 'states')).not.toContain('u1 begins at 0 in state epoch 0')
     script.memoryBytes *= 100
-    expect(await script.run('advance 5000', 'beat a', 'states')).toContain('u0 begins at 0 in state epoch 0')
+    expect(await script.run('failover', 'worker b topics=u', 'states')).toContain(
+      'u1 begins at 0 in state epoch 0',
+    )
   })
 })
 

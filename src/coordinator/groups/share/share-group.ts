@@ -286,9 +286,15 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
    */
   #initialize(names: Iterable<string>, { isAwaited }: { isAwaited: boolean }): boolean {
     const missing = this.#findMissing(names)
-    if (!this.world.memory.allows(this, bytesOf(missing))) return false
-    this.#add(missing, () => isAwaited)
-    return true
+    const hasRoom = this.world.memory.allows(this, bytesOf(missing))
+    if (hasRoom) this.#add(missing, () => isAwaited)
+    else if (isAwaited) {
+      // The members may go before there is room. With a first partition, the others count as added ones.
+      const unknown = missing.filter(({ topicId }) => !this.#topics.has(topicId))
+      const firsts = unknown.map(topic => ({ ...topic, partitions: [0] }))
+      if (this.world.memory.allows(this, bytesOf(firsts))) this.#add(firsts, () => true)
+    }
+    return hasRoom
   }
 
   #findMissing(names: Iterable<string>): MissingTopic[] {
