@@ -92,6 +92,17 @@ test('a job that the topic refuses is reported and kept, and the others pass it'
     expect(fixture.runs).toHaveLength(202)
   }))
 
+test('a group that reads aborted transactions does not get a job again and again while its marks are refused', () =>
+  play(async (fixture, queue) => {
+    await using _worker = await fixture.work('a', { config: { 'share.isolation.level': 'read_uncommitted' } })
+    await queue.add({ id: 'job', value: 'first', delayMs: 0 })
+    await fixture.ran(1)
+    await queue.add({ id: 'job', value: 'second', delayMs: 1_000 })
+    await configure(fixture.cluster.client, 'topic', 'jobs.schedules', { 'max.message.bytes': 70 })
+    await fixture.cluster.pause(30_000)
+    expect(fixture.values).toEqual(['first', 'second'])
+  }))
+
 test('workers share the partitions, and take over those of one that is killed or closed', () =>
   play(async (fixture, queue) => {
     const start = fixture.now + 10_000

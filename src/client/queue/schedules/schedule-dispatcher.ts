@@ -54,6 +54,7 @@ export class ScheduleDispatcher {
   #jobsMax = ROUND.jobs
   #bytesMax = FIRST_ROUND_BYTES
   #refreshesMs = 0
+  /** Whether the last transaction was committed. */
   #hasCommitted = false
   #transaction: Promise<unknown> = Promise.resolve()
 
@@ -196,6 +197,7 @@ export class ScheduleDispatcher {
       for (const record of deliveries) await producer.send(this.#log.queue, record)
       await producer.flush()
     } catch (error) {
+      this.#hasCommitted = false
       // An open transaction would hold back all later jobs of the queue.
       const aborted = producer.abort()
       await (isRecordError(error) ? aborted : aborted.catch(() => {}))
