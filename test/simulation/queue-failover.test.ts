@@ -75,13 +75,13 @@ class Worker {
 async function setUp(cluster: SimulatedCluster, coordinators: readonly number[]): Promise<number> {
   const { client } = cluster
   await cluster.createTopic(TOPIC, [[1, 2, 3]])
-  await client.requireTopic(TOPIC)
+  const { topicId } = await client.requireTopic(TOPIC)
   let isAssigned = false
   const member = new ShareMember(client, {
     ...{ group: GROUP, memberId: 'first', topics: [TOPIC], failed: () => {} },
     assigned: assignment => (isAssigned = assignment.length > 0),
   })
-  await member.join()
+  await member.join([topicId])
   await cluster.until(() => isAssigned)
   await member.leave()
   await moveStates(cluster, coordinators)

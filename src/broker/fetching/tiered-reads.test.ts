@@ -328,7 +328,7 @@ test(
           lost: (_, reason) => failures.push(reason),
         })
         consumer.request(10)
-        await consumer.start()
+        await consumer.start([(await cluster.client.requireTopic('orders')).topicId])
         await cluster.until(() => deliveries.length === 1, 2_000)
         await cluster.until(() => deliveries.length === 2)
         expect(deliveries.map(({ record }) => String(record.value))).toEqual(['hot', 'cold'])

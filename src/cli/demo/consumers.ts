@@ -91,7 +91,7 @@ async function sendEmails({ client, sleep, defer }: DemoActor): Promise<void> {
     'errors.deadletterqueue.topic.name': 'dlq.emails',
     'errors.deadletterqueue.copy.record.enable': true,
   }
-  await prepareShareGroup(client, { ...queue, from: 'start', config, allowCreate: false })
+  const topicIds = await prepareShareGroup(client, { ...queue, from: 'start', config, allowCreate: false })
   let handled = 20
   const consumer = new ShareConsumer(client, {
     ...queue,
@@ -104,7 +104,7 @@ async function sendEmails({ client, sleep, defer }: DemoActor): Promise<void> {
     failed() {},
   })
   defer(() => consumer.close())
-  await consumer.start()
+  await consumer.start(topicIds)
   for (;;) {
     const count = handled
     handled = 0

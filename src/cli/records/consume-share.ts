@@ -34,8 +34,8 @@ export async function consumeShared(
   const { group, regex } = consumption
   const topics = (await requireTopics(client, consumption.topics, { regex })).map(({ name }) => name)
   const from = consumption.from ?? ((await isUntouched(client, group)) ? 'start' : undefined)
-  await prepareShareGroup(client, { group, topics, from, allowCreate: false })
-  await new SharePrinter(client, terminal, { ...consumption, topics }).run()
+  const topicIds = await prepareShareGroup(client, { group, topics, from, allowCreate: false })
+  await new SharePrinter(client, terminal, { ...consumption, topics }).run(topicIds)
 }
 
 /** Returns whether a group is new, and nobody has chosen where it begins. */
@@ -83,10 +83,10 @@ class SharePrinter {
     })
   }
 
-  async run(): Promise<void> {
+  async run(topicIds: readonly string[]): Promise<void> {
     const stopListening = this.#terminal.onInterrupt(this.#ended.resolve)
     try {
-      await this.#consumer.start()
+      await this.#consumer.start(topicIds)
       this.#request(LOCKED_MAX)
       await this.#ended.promise
       await this.#consumer.stopFetching()

@@ -13,8 +13,10 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { describeConfigs } from '../admin/configs.ts'
 import { describeGroup } from '../groups.ts'
 import { KafkaClient } from '../kafka-client.ts'
+import type { ShareDelivery } from '../share/held-records.ts'
+import { ShareConsumer } from '../share/share-consumer.ts'
 import { fetchShareOffsets } from '../share/share-offsets.ts'
-import { configureShareGroup } from '../share/share-start.ts'
+import { configureShareGroup, prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError } from './job.ts'
 import { startQueue } from './job-queue.ts'
 import { type Handler, startWorker, type WorkerOptions } from './worker.ts'
@@ -395,6 +397,23 @@ test('a member that has changed nothing waits for a slow leader, which may lack 
     cluster.simulation.network.heal()
     await configured
   }, THREE_LEADERS))
+
+test('a member whose topic is created again before it joins reads the new one from its start', () =>
+  play(async (fixture, cluster) => {
+    const client = fixture.connect('member')
+    const start = { group: 'g', topics: ['jobs'], allowCreate: false }
+    const topicIds = await prepareShareGroup(client, start)
+    await cluster.deleteTopic('jobs')
+    await cluster.createTopic('jobs', [[1]])
+    await fixture.add(['a'])
+    await client.refresh(['jobs'])
+    const values: string[] = []
+    const deliver = ({ record }: ShareDelivery) => void values.push(String(record.value))
+    const consumer = new ShareConsumer(client, { ...start, deliver, lost() {}, failed() {} })
+    consumer.request(1)
+    await consumer.start(topicIds)
+    await cluster.until(() => values.length > 0)
+  }))
 
 test('a worker starts although a leader is cut off from the others, and never hears of its settings', () =>
   play(async (fixture, cluster) => {

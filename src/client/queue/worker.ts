@@ -158,13 +158,13 @@ class JobRunner implements Worker {
   async start(): Promise<void> {
     const { topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
-      await requireShareTopics(this.#client, { topics, allowCreate: true })
+      const topicIds = await requireShareTopics(this.#client, { topics, allowCreate: true })
       await Promise.all([
         configureShareGroup(this.#client, this.#options),
         // A worker can run jobs although it does not reach the controller.
         this.#ensureIsolation(),
       ])
-      await this.#consumer.start()
+      await this.#consumer.start(topicIds)
     } catch (error) {
       await this.close()
       throw error

@@ -100,13 +100,16 @@ export class ShareConsumer {
    * Joins the group, and waits until the leaders have opened sessions for the first partitions. By then they
    * have chosen the start offsets of a new group. If this takes longer than the client's timeout, the
    * consumer reports it and keeps trying. Rejects if the member is refused; the caller must still `close`.
+   *
+   * `topicIds` must be from before the group was configured. Then a reset that has erased the settings shows
+   * in the ids.
    */
-  async start(): Promise<void> {
+  async start(topicIds: readonly string[]): Promise<void> {
     const refusal = Promise.withResolvers<never>()
     const late = new Error(`share group ${this.#options.group} has no partition ready for this member yet`)
     this.#refuseStart = refusal.reject
     try {
-      await Promise.race([this.#member.join(), refusal.promise])
+      await Promise.race([this.#member.join(topicIds), refusal.promise])
       const ready = Promise.race([this.#until(() => this.#isEstablished), refusal.promise])
       await withTimeout(this.#clock, this.#client.timeoutMs, ready, () => late, 'share-start')
     } catch (error) {

@@ -41,7 +41,7 @@ export class ShareMember {
   isHealthy = true
   readonly #client: KafkaClient
   readonly #options: ShareMemberOptions
-  /** The ids that the topics had at `join`, and those that were assigned since. */
+  /** The ids that were given to `join`, and those that were assigned since. */
   readonly #knownTopicIds = new Set<string>()
   #epoch = JOIN_EPOCH
   /** The last assignment, as JSON. */
@@ -60,8 +60,8 @@ export class ShareMember {
   }
 
   /** Sends the first heartbeat. Rejects if the coordinator refuses the member. */
-  async join(): Promise<void> {
-    for (const topic of this.#options.topics) this.#knownTopicIds.add(this.#client.view.topicIdOf(topic))
+  async join(topicIds: readonly string[]): Promise<void> {
+    for (const topicId of topicIds) this.#knownTopicIds.add(topicId)
     await this.#beat()
     this.#beatLater()
   }

@@ -34,16 +34,18 @@ interface GroupSettings extends Omit<ShareStart, 'allowCreate'> {
 
 type WantedSetting = AdminConfigChange & { readonly keepsChosen: boolean }
 
-export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<void> {
-  await requireShareTopics(client, start)
+/** Returns the ids of the topics, for `ShareConsumer.start`. */
+export async function prepareShareGroup(client: KafkaClient, start: ShareStart): Promise<string[]> {
+  const topicIds = await requireShareTopics(client, start)
   await configureShareGroup(client, start)
+  return topicIds
 }
 
-/** Rejects unless the cluster has share groups, and the topics have leaders. */
+/** Returns the ids of the topics. Rejects unless they have leaders, and the cluster has share groups. */
 export async function requireShareTopics(
   client: KafkaClient,
   { topics, allowCreate }: Pick<ShareStart, 'topics' | 'allowCreate'>,
-): Promise<void> {
+): Promise<string[]> {
   const broker = await client.retry(() => client.toAny())
   // Kafka 4.1 lists version 1, but has share groups disabled by default, and cannot renew locks.
   if (!broker.supports(ShareFetch) || broker.versionFor(ShareFetch) < 2)
@@ -51,7 +53,9 @@ export async function requireShareTopics(
       'UNSUPPORTED_VERSION',
       'this cluster lacks the share groups of Kafka 4.2: use Apache Kafka 4.2 or later, or Loggerhead without an older kafkaVersion (--kafka-version)',
     )
-  for (const topic of topics) await requireNamedTopic(client, topic, allowCreate)
+  const topicIds: string[] = []
+  for (const topic of topics) topicIds.push((await requireNamedTopic(client, topic, allowCreate)).topicId)
+  return topicIds
 }
 
 /** Changes the group's settings, and waits until the leaders in the client's view have them. */

@@ -160,7 +160,7 @@ export class Subscribers {
     const consumer = new ShareConsumer(client, { group: 'queue', topics: SUBSCRIBED, ...events })
     try {
       consumer.request(JOBS_AT_ONCE)
-      await consumer.start()
+      await consumer.start((await client.refresh(SUBSCRIBED)).map(({ topicId }) => topicId))
       await this.#actors.pause(this.#isDraining ? LIFE_MS / 3 : LIFE_MS)
     } finally {
       await consumer.close()

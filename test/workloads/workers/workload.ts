@@ -212,7 +212,7 @@ export class WorkerWorkload implements Crew {
     const options = { group: this.group, topics: [this.topic], memberId, assigned, failed: this.#actors.note }
     const member = new ShareMember(client, options)
     try {
-      await member.join()
+      await member.join(await this.#topicIds(client))
       for (
         const end = clock.mono() + random.below(LIFE_MS);
         clock.mono() < end && !this.#actors.isStopped;
@@ -263,11 +263,15 @@ export class WorkerWorkload implements Crew {
     })
     try {
       consumer.request(3)
-      await consumer.start()
+      await consumer.start(await this.#topicIds(client))
       await this.#actors.pause(LIFE_MS)
     } finally {
       await consumer.close()
     }
+  }
+
+  async #topicIds(client: KafkaClient): Promise<string[]> {
+    return (await client.refresh([this.topic])).map(({ topicId }) => topicId)
   }
 
   async #observe(client: KafkaClient): Promise<void> {

@@ -107,7 +107,7 @@ export class QueueMember {
       lost: (delivery, reason) => this.#unlock(delivery, isExpiry(reason) ? 'stale' : 'unknown'),
       failed: error => this.#wakeAll(error),
     })
-    this.#started = prepareShareGroup(client, start).then(() => this.#consumer.start())
+    this.#started = prepareShareGroup(client, start).then(topicIds => this.#consumer.start(topicIds))
     this.#started.catch(() => {}) // `receive` reports it
   }
 
