@@ -1,6 +1,7 @@
 /** The requests that read tiered partitions, sent to brokers in virtual time. */
 import { expect, test } from 'vitest'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
+import { startWorker } from '../../client/queue/worker.ts'
 import type { ShareDelivery } from '../../client/share/held-records.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
@@ -296,6 +297,28 @@ test('a follower serves the history to a consumer in its rack', SYSTEM, () =>
     },
     { brokers: 3, settings: { 'broker.rack': 'rack', 'replica.selector.class': RACK_AWARE_SELECTOR } },
   ),
+)
+
+test('a worker reports a partition that the bucket lacks, although another one keeps it busy', SYSTEM, () =>
+  TierFixture.play(async fixture => {
+    const { cluster, bucket } = fixture
+    await fixture.createTopic('orders', {}, 2)
+    await archive(fixture, [['cold']])
+    await fixture.alter('orders', { 'local.retention.ms': -1 })
+    await fixture.produce('orders', Array(300).fill('hot'), 1)
+    bucket.objects.clear()
+    const errors: Error[] = []
+    const onError = (error: Error) => void errors.push(error)
+    const options = {
+      group: 'workers',
+      topics: ['orders'],
+      from: 'start',
+      schedules: false,
+      onError,
+    } as const
+    await using _worker = await startWorker(cluster.client.clone(), options, () => cluster.pause(200))
+    await cluster.until(() => errors.length > 0, 20_000)
+  }),
 )
 
 test(

@@ -80,8 +80,6 @@ export class ShareSessionHandler {
   hasSuspect = false
   /** Whether the leader wants this member to become free for such a record. */
   mustDrain = false
-  /** Whether the last fetch has asked for records, and no partition has failed. */
-  isHealthy = false
   /** The time of the last fetch that asked for records. */
   fetchedMs = Number.NEGATIVE_INFINITY
   readonly #clock: Clock
@@ -89,6 +87,9 @@ export class ShareSessionHandler {
   readonly #limits: FetchDecodeLimits
   readonly #options: ShareSessionOptions
   readonly #slots = new Map<string, Slot>()
+  /** The assigned partitions that have failed, and have delivered nothing since. */
+  readonly #failedKeys = new Set<string>()
+  #hasFetched = false
   #connection: BrokerConnection | undefined
   #state: 'busy' | 'ready' | 'ended' = 'busy'
   #lastReader: AcquiredReader | undefined
@@ -127,6 +128,11 @@ export class ShareSessionHandler {
     return this.#epoch > 0 && !this.#some(({ isWanted, isListed }) => isWanted && !isListed)
   }
 
+  /** A response without an error proves little: a leader stops reading partitions when it has enough. */
+  get isHealthy(): boolean {
+    return this.#hasFetched && this.#failedKeys.size === 0
+  }
+
   get holdsRecords(): boolean {
     return this.#some(({ held }) => !held.isEmpty)
   }
@@ -155,6 +161,7 @@ export class ShareSessionHandler {
       slot.isWanted = true
       this.#slots.set(key, slot)
     }
+    for (const key of this.#failedKeys) if (!this.#slots.get(key)?.isWanted) this.#failedKeys.delete(key)
   }
 
   /**
@@ -255,7 +262,7 @@ export class ShareSessionHandler {
     if (!this.#advance(answer)) return
     for (const slot of named) slot.isListed = true
     for (const slot of forgotten) slot.isListed = false
-    this.isHealthy = maxRecords > 0
+    this.#hasFetched ||= maxRecords > 0
     this.hasBacklog = false
     this.hasSuspect = answer.hasSuspect
     this.mustDrain = answer.mustDrain
@@ -297,7 +304,8 @@ export class ShareSessionHandler {
     untilMs: number,
     deliveries: ShareDelivery[],
   ): void {
-    const slot = this.#slots.get(keyOf(topicId, part.partitionIndex))
+    const key = keyOf(topicId, part.partitionIndex)
+    const slot = this.#slots.get(key)
     if (!slot) return
     const { held } = slot
     const { topic, partition } = held.source
@@ -305,8 +313,9 @@ export class ShareSessionHandler {
     this.hasBacklog ||= part.acquiredRecords.length > 0
     const error =
       topicErrorOf(topic, part.errorCode, part.errorMessage) ?? held.acquire(decoded, untilMs, deliveries)
+    if (part.acquiredRecords.length > 0) this.#failedKeys.delete(key)
     if (!error) return
-    this.isHealthy = false
+    this.#failedKeys.add(key)
     // The broker would answer each further fetch at once, with the same error.
     slot.isWanted = false
     if (unloaded.has(error.error)) held.loseAll(error)
