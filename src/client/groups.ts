@@ -219,7 +219,11 @@ export async function deleteGroup(client: KafkaClient, group: string): Promise<K
   try {
     await client.askCoordinator(group, DeleteGroups, { groupsNames: [group] }, ({ results }, isRepeated) => {
       const error = errorOf(results[0]?.errorCode ?? 0)
-      return isRepeated && error?.error === 'GROUP_ID_NOT_FOUND' ? undefined : error
+      if (!isRepeated || error?.error !== 'GROUP_ID_NOT_FOUND') return error
+      return new KafkaError(
+        error.error,
+        'there is no such group now: an unanswered attempt may have deleted it',
+      )
     })
     return undefined
   } catch (error) {

@@ -5,7 +5,7 @@ import { SimulatedHost } from '../../test/support/harness/simulation/simulation.
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeNetwork } from '../base/node/node-network.ts'
 import { NodeRandom } from '../base/node/node-random.ts'
-import { createBroker } from '../index.ts'
+import { createBroker, createCluster } from '../index.ts'
 import { Compression, type CompressionName } from '../protocol/compression.ts'
 import { encodeResponse } from '../protocol/header.ts'
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
@@ -292,6 +292,25 @@ test('a record for a partition that a new topic of the same name lacks is refuse
   expect(performance.now() - begun).toBeLessThan(client.timeoutMs / 2)
 })
 
+test('a group is not deleted in another cluster because its coordinator is silent', {
+  tags: ['system'],
+}, async () => {
+  await using own = await createCluster()
+  await using foreign = await createBroker({ topics: ['t'] })
+  await commitOffsets(connect(foreign.port), 'g', [{ topic: 't', partition: 0, offset: 0 }])
+  const nodes = [1, 2, 3].map(nodeId => own.node(nodeId))
+  await connect(nodes[0]!.port, 30_000).findCoordinator('g')
+  for (const { faults } of nodes) {
+    faults.delay('DeleteGroups', 60_000)
+    faults.delay('Metadata', 200)
+  }
+  const bootstrap = [nodes[0]!, foreign].map(({ port }) => ({ host: '127.0.0.1', port }))
+  const client = new KafkaClient({ bootstrap, world, timeoutMs: 2_000 })
+  open.push(client)
+  await expect(deleteGroup(client, 'g')).rejects.toThrow('no answer')
+  expect(await foreign.group('g')).toBeDefined()
+})
+
 describe('behind a leader that goes silent', { tags: ['system'] }, () => {
   function silence({ nodes, simulation }: SimulatedCluster, nodeId: number): void {
     const others = nodes.filter(other => other !== nodeId).map(other => `broker-${other}`)
@@ -382,17 +401,17 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       }),
   )
 
-  test('a group counts as deleted if only the response was lost, and not if it never existed', () =>
+  test('a deletion whose response was lost says that it may have taken effect', () =>
     SimulatedCluster.play(async cluster => {
       const { client, simulation } = cluster
       const { group, coordinator } = await createGroup(cluster)
       simulation.network.cut(`broker-${coordinator}`, 'client', { oneWay: true })
       void cluster.pause(client.timeoutMs + 1_000).then(() => simulation.network.heal())
       expect([await deleteGroup(client, group), await listGroups(client)]).toEqual([
-        undefined,
+        expect.objectContaining({ message: expect.stringContaining('may have deleted it') }),
         expect.not.arrayContaining([expect.objectContaining({ group })]),
       ])
-      expect(await deleteGroup(client, group)).toMatchObject({ error: 'GROUP_ID_NOT_FOUND' })
+      expect(await deleteGroup(client, group)).toMatchObject({ message: 'GROUP_ID_NOT_FOUND' })
     }))
 
   test('a fetcher goes on if it leads again, and goes silent before its first response', () =>
@@ -414,6 +433,22 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       await cluster.produce('t', ['a'])
       expect((await next).value?.records).toHaveLength(1)
     }))
+
+  test('a fetcher reads from the leader if it cannot reach the follower in its rack', () => {
+    const settings = (nodeId: number) => ({
+      'broker.rack': `rack-${nodeId}`,
+      'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' as const,
+    })
+    return SimulatedCluster.playOn({ brokers: 3, settings }, async cluster => {
+      await cluster.createTopic('t', [cluster.nodes])
+      await cluster.produce('t', ['a'])
+      await cluster.pause(2_000)
+      cluster.simulation.network.cut('client', 'broker-3')
+      const position = { topic: 't', partition: 0, offset: 0 }
+      const next = new PartitionFetcher(cluster.client, [position], { rackId: 'rack-3' }).batches().next()
+      expect((await Promise.race([next, cluster.pause(30_000)]))?.value?.records).toHaveLength(1)
+    })
+  })
 
   test('the list of groups comes from the other brokers', () =>
     SimulatedCluster.play(async cluster => {

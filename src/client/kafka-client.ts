@@ -279,9 +279,7 @@ export class KafkaClient {
    * Returns the pauses for a retry loop of the caller. After the client's timeout there are no more pauses.
    */
   pauses(): Backoff {
-    // A client that has only asked for a coordinator does not know the members yet.
-    const isClusterUp = async () =>
-      this.#hasConnected && this.#members.length !== 1 && this.#preferAnotherBroker(this.view.clusterId)
+    const isClusterUp = async () => this.#members.length > 1 && this.#preferAnotherBroker(this.view.clusterId)
     return new Backoff(this.clock, this.timeoutMs, isClusterUp)
   }
 
@@ -413,15 +411,12 @@ export class KafkaClient {
     return (await this.#probing) !== undefined
   }
 
-  /**
-   * Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. Without a
-   * `clusterId`, the client has only its bootstrap addresses, and trusts each of them.
-   */
+  /** Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. */
   async #probe(address: BrokerAddress, clusterId: string | null): Promise<BrokerConnection> {
     const connection = await this.#connect(address)
     const answer = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
     // `toAny` must not find this connection later.
-    if (clusterId !== null && answer.clusterId !== clusterId) connection.close()
+    if (answer.clusterId !== clusterId) connection.close()
     if (!connection.isOpen || answer.controllerId < 0) throw new KafkaError('NOT_CONTROLLER')
     this.view.update(answer)
     return connection
@@ -439,6 +434,8 @@ export class KafkaClient {
   }
 
   async #askForCoordinator(subject: Coordinated): Promise<{ nodeId: number; host: string; port: number }> {
+    // If the coordinator goes silent, the client must know which other brokers belong to its cluster.
+    if (this.view.clusterId === null && !this.#options.route) await this.refresh([])
     const connection = await this.toAny()
     const [key, keyType] =
       typeof subject === 'string' ? [subject, GROUP_KEY] : [subject.transactionalId, TRANSACTION_KEY]

@@ -76,6 +76,8 @@ const MAX_BYTES = 50 << 20
 const PARTITION_BYTES_MAX = 1 << 20
 /** The time to wait for a response, in addition to the time for which the broker waits for records. */
 const ANSWER_MS = 10_000
+/** The time for which leaders serve all fetches after a follower could not be reached. */
+const AVOID_FOLLOWERS_MS = 300_000
 
 interface Progress extends TopicPartition {
   offset: number
@@ -121,6 +123,7 @@ export class PartitionFetcher {
    * the others must not restart them.
    */
   readonly #silences = new Map<number, Backoff>()
+  #avoidsFollowersUntilMs = Number.NEGATIVE_INFINITY
   #responseBytes = 0
   #decompressedBytes = 0
   #pauses: Backoff | undefined
@@ -230,7 +233,7 @@ export class PartitionFetcher {
         minBytes: this.#options.minBytes ?? 1,
         maxBytes: this.#options.maxBytes ?? MAX_BYTES,
         isolationLevel: isolationLevel(isolation),
-        rackId: this.#options.rackId ?? '',
+        rackId: this.#client.clock.mono() < this.#avoidsFollowersUntilMs ? '' : (this.#options.rackId ?? ''),
         topics: [...byTopic(asked)].map(([topic, partitions]) => ({
           topic,
           topicId: view.topicIdOf(topic),
@@ -340,6 +343,9 @@ export class PartitionFetcher {
     const mayRetry = await this.#pausesAfter(error, source).after(error, isRetriable)
     if (this.#isStopped) return
     if (!mayRetry) throw error
+    // The leader would name the same follower again, because it can reach it.
+    if (error instanceof ConnectionError && asked.some(({ replica }) => replica >= 0))
+      this.#avoidsFollowersUntilMs = this.#client.clock.mono() + AVOID_FOLLOWERS_MS
     for (const one of asked) one.replica = -1
     this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
