@@ -42,6 +42,9 @@ function watchFetches(): void {
   stage.broker.context.consumerObserver = {
     onJoin() {},
     onHeartbeat() {},
+    onShareHeartbeat() {},
+    onShareLeave() {},
+    outdatedTopicsOf: () => new Set(),
     onFetch({ clientId }, partitions) {
       for (const { topic, topicId, request } of partitions)
         offsets.set(`${clientId} ${topic || names.get(topicId)}`, request.fetchOffset)
