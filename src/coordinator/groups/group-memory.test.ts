@@ -92,6 +92,19 @@ describe('a group in which the coordinator assigns', () => {
 })
 
 describe('a share group', () => {
+  test.each([1, 8])(
+    'stays within the limit if many topics with %i partitions are created for it',
+    async count => {
+      const names = Array.from({ length: 900 }, (_, index) => `u${index}`)
+      const script = await scriptAfter(
+        `worker a topics=${names}`,
+        ...names.map(name => `topic ${name} ${count}`),
+      )
+      await script.run('beat a', 'leave a')
+      expect(script.coordinator.memory.usedBytes).toBeLessThan(MEMORY_BYTES)
+    },
+  )
+
   test('refuses a member whose partitions have no room, and so never takes an old topic for a new one', async () => {
     const script = await scriptAfter('topic u 5000')
     expect(await script.run('worker a topics=u', 'describe')).toEqual([

@@ -39,7 +39,7 @@ import { keyedRecordOf, readMemberRecords, type StoredRecord } from '../heartbea
 import type { HeartbeatClient } from '../heartbeat/request-checks.ts'
 import { metadataHashOf, TopicMonitor } from '../topic-directory.ts'
 import { BLANK_SHARE_MEMBER, type ShareMetadata, shareFormat } from './share-records.ts'
-import { PARTITION_BYTES, type ShareStateChange, ShareTopics, topicsRecord } from './share-topics.ts'
+import { type MissingTopic, type ShareStateChange, ShareTopics, topicsRecord } from './share-topics.ts'
 
 export type ShareHeartbeat = RequestOf<typeof ShareGroupHeartbeat>
 
@@ -135,7 +135,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     }
     const known = this.admit(heartbeat)
     const added = this.#findMissing(new Set(names?.filter(name => !this.#readers.has(name))))
-    const member = this.register(heartbeat, known, bytesOf(added))
+    const member = this.register(heartbeat, known, this.#topics.growthBy(added))
     this.#add(added, name => awaitedTopics?.has(name) ?? false)
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
     const missedResponse = memberEpoch !== member.current.epoch
@@ -286,13 +286,13 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
    */
   #initialize(names: Iterable<string>, { isAwaited }: { isAwaited: boolean }): boolean {
     const missing = this.#findMissing(names)
-    const hasRoom = this.world.memory.allows(this, bytesOf(missing))
+    const hasRoom = this.world.memory.allows(this, this.#topics.growthBy(missing))
     if (hasRoom) this.#add(missing, () => isAwaited)
     else if (isAwaited) {
       // The members may go before there is room. With a first partition, the others count as added ones.
       const unknown = missing.filter(({ topicId }) => !this.#topics.has(topicId))
       const firsts = unknown.map(topic => ({ ...topic, partitions: [0] }))
-      if (this.world.memory.allows(this, bytesOf(firsts))) this.#add(firsts, () => true)
+      if (this.world.memory.allows(this, this.#topics.growthBy(firsts))) this.#add(firsts, () => true)
     }
     return hasRoom
   }
@@ -339,14 +339,3 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
 
 /** A name has an entry in `#readers`. Its text belongs to a member. */
 const READERS_BYTES = 96
-
-/** A topic with the partitions for which the group has no state. */
-interface MissingTopic {
-  readonly name: string
-  readonly topicId: string
-  readonly partitions: readonly number[]
-}
-
-function bytesOf(missing: readonly MissingTopic[]): number {
-  return PARTITION_BYTES * missing.reduce((sum, { partitions }) => sum + partitions.length, 0)
-}

@@ -36,8 +36,16 @@ export interface ShareStateChange {
   readonly startOffset?: number
 }
 
+/** A topic with the partitions for which the group has no state. */
+export interface MissingTopic {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly number[]
+}
+
 /** A partition takes less memory here. The rest stands for its state on the disk, which is bounded so. */
-export const PARTITION_BYTES = 256
+const PARTITION_BYTES = 256
+const TOPIC_BYTES = 1_024
 
 export class ShareTopics {
   readonly #byId = new Map<string, Topic>()
@@ -81,7 +89,15 @@ export class ShareTopics {
   }
 
   get bytes(): number {
-    return PARTITION_BYTES * (this.#partitions + 4 * this.#byId.size)
+    return PARTITION_BYTES * this.#partitions + TOPIC_BYTES * this.#byId.size
+  }
+
+  /** Returns by how much `bytes` grows if these partitions are added. */
+  growthBy(missing: readonly MissingTopic[]): number {
+    let bytes = 0
+    for (const { topicId, partitions } of missing)
+      bytes += PARTITION_BYTES * partitions.length + (this.has(topicId) ? 0 : TOPIC_BYTES)
+    return bytes
   }
 
   get isSettled(): boolean {
