@@ -87,8 +87,9 @@ export class ShareSessionHandler {
   readonly #limits: FetchDecodeLimits
   readonly #options: ShareSessionOptions
   readonly #slots = new Map<string, Slot>()
-  /** The assigned partitions that have failed, and have delivered nothing since. */
+  /** The assigned partitions that could not be read, and have delivered nothing since. */
   readonly #failedKeys = new Set<string>()
+  /** Whether a fetch has asked for records since the session began, or last lost a partition. */
   #hasFetched = false
   #connection: BrokerConnection | undefined
   #state: 'busy' | 'ready' | 'ended' = 'busy'
@@ -315,7 +316,9 @@ export class ShareSessionHandler {
       topicErrorOf(topic, part.errorCode, part.errorMessage) ?? held.acquire(decoded, untilMs, deliveries)
     if (part.acquiredRecords.length > 0) this.#failedKeys.delete(key)
     if (!error) return
-    this.#failedKeys.add(key)
+    // A leader that is back shows so in its next response, also for a partition without records.
+    if (unloaded.has(error.error)) this.#hasFetched = false
+    else this.#failedKeys.add(key)
     // The broker would answer each further fetch at once, with the same error.
     slot.isWanted = false
     if (unloaded.has(error.error)) held.loseAll(error)
