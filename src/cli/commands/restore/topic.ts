@@ -202,7 +202,7 @@ async function requireNoWorkers({ client }: Run, name: string): Promise<void> {
     })
     if (described?.members.some(({ subscription }) => subscription?.topics.some(isAffected)))
       throw new InputError(
-        `nothing was changed, because the workers of ${group} would run old jobs of ${name} again: stop them until the restore has ended`,
+        `nothing was changed, because the workers of ${group} would run old jobs of ${name} again: stop them until the restore has ended. Those that were killed, or that use HTTP, count for up to 45 more seconds`,
       )
   }
 }
