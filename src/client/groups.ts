@@ -83,10 +83,7 @@ export async function describeGroup(client: KafkaClient, group: string): Promise
 
 /** Like `describeGroup`, but returns undefined if there is no such group. */
 export async function findGroup(client: KafkaClient, group: string): Promise<GroupDetails | undefined> {
-  const { coordinator, connection } = await client.retry(async () => {
-    const coordinator = await client.findCoordinator(group)
-    return { coordinator, connection: await client.toLeader(coordinator) }
-  })
+  const { nodeId: coordinator, connection } = await client.toCoordinator(group)
   // Each type has its own API, for which groups of the other types do not exist.
   const describers = [
     describeClassic,

@@ -434,19 +434,19 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       expect((await next).value?.records).toHaveLength(1)
     }))
 
-  test('a fetcher reads from the leader if it cannot reach the follower in its rack', () => {
+  test('a fetcher reads from the leaders if it cannot reach the follower in its rack', () => {
     const settings = (nodeId: number) => ({
       'broker.rack': `rack-${nodeId}`,
       'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' as const,
     })
     return SimulatedCluster.playOn({ brokers: 3, settings }, async cluster => {
-      await cluster.createTopic('t', [cluster.nodes])
-      await cluster.produce('t', ['a'])
+      await cluster.createTopic('t', [cluster.nodes, [2, 1, 3]])
+      for (const partition of [0, 1]) await cluster.produce('t', ['a'], partition)
       await cluster.pause(2_000)
       cluster.simulation.network.cut('client', 'broker-3')
-      const position = { topic: 't', partition: 0, offset: 0 }
-      const next = new PartitionFetcher(cluster.client, [position], { rackId: 'rack-3' }).batches().next()
-      expect((await Promise.race([next, cluster.pause(30_000)]))?.value?.records).toHaveLength(1)
+      const positions = [0, 1].map(partition => ({ topic: 't', partition, offset: 0, endOffset: 1 }))
+      const batches = new PartitionFetcher(cluster.client, positions, { rackId: 'rack-3' }).batches()
+      expect(await Promise.race([Array.fromAsync(batches), cluster.pause(30_000)])).toHaveLength(2)
     })
   })
 

@@ -238,7 +238,7 @@ export class KafkaClient {
     return this.retry(async () => {
       let coordinator: BrokerConnection | undefined
       try {
-        coordinator = await this.#toCoordinator(subject)
+        coordinator = await this.#toKnownCoordinator(subject)
         const answer = await coordinator.request(api, body, options)
         const error = errorOfAnswer(answer, isRepeated)
         if (error) throw error
@@ -263,6 +263,14 @@ export class KafkaClient {
   async findCoordinator(subject: Coordinated): Promise<number> {
     const { nodeId } = await this.retry(() => this.#askForCoordinator(subject))
     return nodeId
+  }
+
+  /** Like `findCoordinator`, but also connects to it, or to its successor. */
+  toCoordinator(subject: Coordinated): Promise<{ nodeId: number; connection: BrokerConnection }> {
+    return this.retry(async () => {
+      const address = await this.#askForCoordinator(subject)
+      return { nodeId: address.nodeId, connection: await this.#connect(address) }
+    })
   }
 
   retry<T>(attempt: () => Promise<T>): Promise<T> {
@@ -422,7 +430,7 @@ export class KafkaClient {
     return connection
   }
 
-  async #toCoordinator(subject: Coordinated): Promise<BrokerConnection> {
+  async #toKnownCoordinator(subject: Coordinated): Promise<BrokerConnection> {
     const key = JSON.stringify(subject)
     let address = this.#coordinators.get(key)
     if (!address) {

@@ -214,6 +214,10 @@ export class PartitionFetcher {
     }
   }
 
+  get #avoidsFollowers(): boolean {
+    return this.#client.clock.mono() < this.#avoidsFollowersUntilMs
+  }
+
   #sourceOf({ topic, partition, replica }: Progress): number {
     if (replica >= 0) return replica
     return this.#client.view.findPartition(topic, partition)?.leader ?? -1
@@ -233,7 +237,7 @@ export class PartitionFetcher {
         minBytes: this.#options.minBytes ?? 1,
         maxBytes: this.#options.maxBytes ?? MAX_BYTES,
         isolationLevel: isolationLevel(isolation),
-        rackId: this.#client.clock.mono() < this.#avoidsFollowersUntilMs ? '' : (this.#options.rackId ?? ''),
+        rackId: this.#avoidsFollowers ? '' : (this.#options.rackId ?? ''),
         topics: [...byTopic(asked)].map(([topic, partitions]) => ({
           topic,
           topicId: view.topicIdOf(topic),
@@ -263,7 +267,8 @@ export class PartitionFetcher {
           topicPartitionKey({ topic: name, partition: part.partitionIndex }),
         )
         if (!progress || this.#isStopped) continue
-        if (part.preferredReadReplica >= 0) progress.replica = part.preferredReadReplica
+        if (part.preferredReadReplica >= 0 && !this.#avoidsFollowers)
+          progress.replica = part.preferredReadReplica
         if (part.errorCode === ErrorCode.NONE) {
           if (part.records?.length) yield* this.#advance(progress, part)
         } else {
@@ -344,8 +349,10 @@ export class PartitionFetcher {
     if (this.#isStopped) return
     if (!mayRetry) throw error
     // The leader would name the same follower again, because it can reach it.
-    if (error instanceof ConnectionError && asked.some(({ replica }) => replica >= 0))
+    if (error instanceof ConnectionError && asked.some(({ replica }) => replica >= 0)) {
       this.#avoidsFollowersUntilMs = this.#client.clock.mono() + AVOID_FOLLOWERS_MS
+      for (const one of this.#progress.values()) one.replica = -1
+    }
     for (const one of asked) one.replica = -1
     this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
