@@ -443,25 +443,28 @@ test('leaders that move every few seconds are no trouble, but one partition with
   ))
 
 test('an idle partition whose leader is back at once is no trouble when another one moves later', () =>
-  play(async (fixture, cluster) => {
-    const lead = async (partitionIndex: number, replicas: number[]) => {
-      const topics = [{ name: 'jobs', partitions: [{ partitionIndex, replicas }] }]
-      await cluster.client.askController(AlterPartitionReassignments, { topics, timeoutMs: 5_000 })
-      await cluster.client.askController(ElectLeaders, {
-        electionType: 0,
-        topicPartitions: null,
-        timeoutMs: 5_000,
-      })
-    }
-    await fixture.work(() => {}, { concurrency: 10 })
-    await cluster.pause(3_000)
-    await lead(0, [2, 1, 3])
-    await lead(0, [1, 2, 3])
-    await cluster.pause(8_000)
-    await lead(1, [3, 2, 1])
-    await cluster.pause(8_000)
-    expect(fixture.codes).toEqual([])
-  }, THREE_LEADERS))
+  play(
+    async (fixture, cluster) => {
+      const lead = async (partitionIndex: number, replicas: number[]) => {
+        const topics = [{ name: 'jobs', partitions: [{ partitionIndex, replicas }] }]
+        await cluster.client.askController(AlterPartitionReassignments, { topics, timeoutMs: 5_000 })
+        await cluster.client.askController(ElectLeaders, {
+          electionType: 0,
+          topicPartitions: null,
+          timeoutMs: 5_000,
+        })
+      }
+      await fixture.work(() => {}, { concurrency: 10 })
+      await cluster.pause(3_000)
+      await lead(0, [2, 1, 3])
+      await lead(0, [1, 2, 3])
+      await cluster.pause(8_000)
+      await lead(1, [3, 2, 1])
+      await cluster.pause(8_000)
+      expect(fixture.codes).toEqual([])
+    },
+    [...THREE_LEADERS, ...THREE_LEADERS],
+  ))
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
   play(async (fixture, cluster) => {
