@@ -196,7 +196,9 @@ test.each([undefined, 'end'] as const)(
 )
 
 test('a new worker does not skip the jobs since a full reset while an older one runs', async () => {
-  await using broker = await createBroker({ topics: ['mails'] })
+  // No heartbeat may come in between: a worker that notices a reset claims the jobs since then by itself.
+  const config = { 'group.share.heartbeat.interval.ms': 15_000 }
+  await using broker = await createBroker({ topics: ['mails'], config })
   const values: string[] = []
   const start = () =>
     work({ brokers: [broker.address], ...group, from: 'end' }, job => values.push(String(job.value)))
