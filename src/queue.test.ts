@@ -232,7 +232,10 @@ test('a worker gets the jobs of a broker that has restarted without its data', {
   await expect.poll(() => values, { timeout: 20_000 }).toEqual(['mail'])
 })
 
-test('only a member that may read a topic can make its group begin at the start', async () => {
+test.each([
+  ['it says that the topic is new', false],
+  ['it outlives a full reset', true],
+])('only a member that may read a topic can make its group begin at the start, if %s', async (_, resets) => {
   const acls = [
     { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
     { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'read' },
@@ -241,7 +244,9 @@ test('only a member that may read a topic can make its group begin at the start'
   const topics = ['letters', 'mails']
   await using broker = await createBroker({ topics, apply: { acls }, config: AUTHORIZER })
   const client = connectTo(broker.port)
-  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: topics, knownTopicIds: [] })
+  const join = { memberEpoch: 0, subscribedTopicNames: topics }
+  if (resets) await heartbeat(client, join).then(() => broker.reset())
+  await heartbeat(client, resets ? join : { ...join, knownTopicIds: [] })
   await expect.poll(() => startsOf(client)).toEqual({ letters: -1, mails: 0 })
 })
 
