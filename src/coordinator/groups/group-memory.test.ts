@@ -92,18 +92,41 @@ describe('a group in which the coordinator assigns', () => {
 })
 
 describe('a share group', () => {
-  test.each([1, 8])(
-    'stays within the limit if many topics with %i partitions are created for it',
-    async count => {
-      const names = Array.from({ length: 900 }, (_, index) => `u${index}`)
-      const script = await scriptAfter(
-        `worker a topics=${names}`,
-        ...names.map(name => `topic ${name} ${count}`),
-      )
-      await script.run('beat a', 'leave a')
-      expect(script.coordinator.memory.usedBytes).toBeLessThan(MEMORY_BYTES)
-    },
-  )
+  test.each([
+    [900, 1],
+    [900, 8],
+    [300, 1],
+    [300, 16],
+  ])('stays within the limit if %i topics with %i partitions are created for it', async (length, count) => {
+    const names = Array.from({ length }, (_, index) => `u${index}`)
+    const script = await scriptAfter(
+      `worker a topics=${names}`,
+      ...names.map(name => `topic ${name} ${count}`),
+    )
+    await script.run('beat a', 'leave a')
+    expect(script.coordinator.memory.usedBytes).toBeLessThan(MEMORY_BYTES)
+  })
+
+  test('holds the memory for the topics that it waits for, until their last reader has left', async () => {
+    const names = Array.from({ length: 300 }, (_, index) => `u${index}`)
+    const script = await scriptAfter(`worker a topics=${names}`)
+    expect(await script.run(`worker b topics=${names.map(name => `v${name}`)}`)).toEqual([
+      'b: GROUP_MAX_SIZE_REACHED',
+    ])
+    await script.run('leave a')
+    expect(script.coordinator.memory.usedBytes).toBeLessThan(10_000)
+  })
+
+  test('reads a new topic from its start, although the memory was full while its members ran', async () => {
+    const script = await scriptAfter('worker a topics=u')
+    script.memoryBytes = script.coordinator.memory.usedBytes
+    await script.run('topic u 2', 'beat a', 'leave a')
+    expect(script.coordinator.memory.usedBytes).toBeLessThanOrEqual(script.memoryBytes)
+    script.memoryBytes = MEMORY_BYTES
+    expect(await script.run('failover', 'worker b topics=u', 'states')).toEqual(
+      expect.arrayContaining(['u0 begins at 0 in state epoch 0', 'u1 begins at 0 in state epoch 0']),
+    )
+  })
 
   test('refuses a member whose partitions have no room, and so never takes an old topic for a new one', async () => {
     const script = await scriptAfter('topic u 5000')

@@ -10,7 +10,8 @@
  * A share group has no committed offsets. It never expires, and never changes its type.
  *
  * Invariant: a subscription is stored together with those of its topics that exist. So any other subscribed
- * topic was created while the group waited for it, and is read from its first record.
+ * topic was created while the group waited for it, and is read from its first record. The subscription
+ * reserves the memory to remember that.
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
@@ -39,7 +40,13 @@ import { keyedRecordOf, readMemberRecords, type StoredRecord } from '../heartbea
 import type { HeartbeatClient } from '../heartbeat/request-checks.ts'
 import { metadataHashOf, TopicMonitor } from '../topic-directory.ts'
 import { BLANK_SHARE_MEMBER, type ShareMetadata, shareFormat } from './share-records.ts'
-import { type MissingTopic, type ShareStateChange, ShareTopics, topicsRecord } from './share-topics.ts'
+import {
+  type MissingTopic,
+  type ShareStateChange,
+  ShareTopics,
+  SMALLEST_TOPIC_BYTES,
+  topicsRecord,
+} from './share-topics.ts'
 
 export type ShareHeartbeat = RequestOf<typeof ShareGroupHeartbeat>
 
@@ -67,6 +74,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   readonly #readers = new LongKeyMap<number>()
   readonly #watch: TopicMonitor
   #topicsHash = 0
+  /** The number of subscribed topics that did not exist at the last `refresh`. */
+  #absentTopics = 0
   /** The ids of the members that were silent at the last check. */
   #silent: ReadonlySet<string> = new Set()
   #checkAt = Number.NEGATIVE_INFINITY
@@ -134,8 +143,10 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       }),
     }
     const known = this.admit(heartbeat)
-    const added = this.#findMissing(new Set(names?.filter(name => !this.#readers.has(name))))
-    const member = this.register(heartbeat, known, this.#topics.growthBy(added))
+    const newNames = new Set(names?.filter(name => !this.#readers.has(name)))
+    const added = this.#findMissing(newNames)
+    const reservedBytes = SMALLEST_TOPIC_BYTES * this.#countAbsent(newNames)
+    const member = this.register(heartbeat, known, this.#topics.growthBy(added) + reservedBytes)
     this.#add(added, name => awaitedTopics?.has(name) ?? false)
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
     const missedResponse = memberEpoch !== member.current.epoch
@@ -209,7 +220,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   protected get ownBytes(): number {
-    return this.#topics.bytes + READERS_BYTES * this.#readers.size
+    const reservedBytes = this.size > 0 ? SMALLEST_TOPIC_BYTES * this.#absentTopics : 0
+    return this.#topics.bytes + READERS_BYTES * this.#readers.size + reservedBytes
   }
 
   protected countWantedItems(): number {
@@ -229,6 +241,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
     if (this.#topics.forgetDeleted(topics)) this.#writeTopics()
+    this.#absentTopics = this.#countAbsent(this.#readers.keys())
     const hasRoom = this.#initialize(this.#readers.keys(), { isAwaited: true })
     this.#lookAt = hasRoom ? Number.POSITIVE_INFINITY : clock.mono() + MEMORY_RETRY_MS
     if (!hasRoom) this.addLogLine(`no room for more partitions, because ${this.world.memory.shortage}`)
@@ -289,12 +302,17 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const hasRoom = this.world.memory.allows(this, this.#topics.growthBy(missing))
     if (hasRoom) this.#add(missing, () => isAwaited)
     else if (isAwaited) {
-      // The members may go before there is room. With a first partition, the others count as added ones.
+      // The members may go before there is room. A first partition is reserved, and with it the others count
+      // as added ones.
       const unknown = missing.filter(({ topicId }) => !this.#topics.has(topicId))
       const firsts = unknown.map(topic => ({ ...topic, partitions: [0] }))
-      if (this.world.memory.allows(this, this.#topics.growthBy(firsts))) this.#add(firsts, () => true)
+      this.#add(firsts, () => true)
     }
     return hasRoom
+  }
+
+  #countAbsent(names: Iterable<string>): number {
+    return [...names].filter(name => !this.world.topics.findTopic(name)).length
   }
 
   #findMissing(names: Iterable<string>): MissingTopic[] {

@@ -46,6 +46,8 @@ export interface MissingTopic {
 /** A partition takes less memory here. The rest stands for its state on the disk, which is bounded so. */
 const PARTITION_BYTES = 256
 const TOPIC_BYTES = 1_024
+/** A topic with one partition, which is enough to remember that the group has waited for it. */
+export const SMALLEST_TOPIC_BYTES = TOPIC_BYTES + PARTITION_BYTES
 
 export class ShareTopics {
   readonly #byId = new Map<string, Topic>()
