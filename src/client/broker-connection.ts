@@ -130,6 +130,11 @@ export class BrokerConnection {
     return this.#failure === undefined
   }
 
+  /** Whether a request waits for its response. The broker answers a further one only after that. */
+  get isBusy(): boolean {
+    return this.#waiting.size > 0
+  }
+
   /** Whether the broker runs on this machine, or a tunnel to it begins here. */
   get isLocal(): boolean {
     const { local, remote } = this.#connection!
@@ -225,7 +230,7 @@ export class BrokerConnection {
   /** Logs in again, after the responses to all earlier requests. Closes the connection if it cannot. */
   async #renew(login: ClientLogin): Promise<void> {
     try {
-      if (this.#waiting.size > 0)
+      if (this.isBusy)
         await new Promise<void>(resolve => {
           this.#onIdle = resolve
         })

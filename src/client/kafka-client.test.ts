@@ -434,6 +434,31 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       expect((await next).value?.records).toHaveLength(1)
     }))
 
+  test.each([4_000, 30_000])(
+    'a fetcher goes on although the other brokers hold its fetches for %i ms',
+    maxWaitMs =>
+      SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
+        await cluster.createTopic('t', [
+          [3, 1, 2],
+          [1, 2, 3],
+          [2, 1, 3],
+        ])
+        const client = new KafkaClient({
+          bootstrap: [{ host: 'broker-1', port: 9092 }],
+          world: new SimulatedHost(cluster.simulation, 'reader').boot(),
+        })
+        const positions = [0, 1, 2].map(partition => ({ topic: 't', partition, offset: 0 }))
+        const next = new PartitionFetcher(client, positions, { maxWaitMs }).batches().next()
+        await cluster.pause(700)
+        for (const host of ['reader', 'client', 'broker-1', 'broker-2'])
+          cluster.simulation.network.cut(host, 'broker-3')
+        await Promise.race([next, cluster.pause(90_000)])
+        await cluster.client.refresh(['t'])
+        await cluster.produce('t', ['a'])
+        expect((await Promise.race([next, cluster.pause(60_000)]))?.value?.records).toHaveLength(1)
+      }),
+  )
+
   test('a fetcher reads from the leaders if it cannot reach the follower in its rack', () => {
     const settings = (nodeId: number) => ({
       'broker.rack': `rack-${nodeId}`,

@@ -342,16 +342,20 @@ export class KafkaClient {
     this.#connections.clear()
   }
 
-  async #connect(broker: BrokerAddress, isDoubtful = false): Promise<BrokerConnection> {
+  /** Returns the shared connection to a broker, or with `isSpare` a second one. */
+  async #connect(
+    broker: BrokerAddress,
+    { isSpare = false, isDoubtful = false } = {},
+  ): Promise<BrokerConnection> {
     const address = this.#options.route?.(broker.nodeId) ?? broker
     if (this.#isClosed) throw new ConnectionError(address, 'the client was closed')
-    const key = formatAddress(address)
+    const key = `${formatAddress(address)}${isSpare ? ' spare' : ''}`
     const known = this.#connections.get(key)
     if (known) {
       const connection = await known
       if (connection.isOpen) return connection
       if (this.#connections.get(key) === known) this.#connections.delete(key)
-      return this.#connect(broker, connection.wasIgnored)
+      return this.#connect(broker, { isSpare, isDoubtful: connection.wasIgnored })
     }
     const opening = this.#open({ host: address.host, port: address.port }, isDoubtful)
     this.#connections.set(key, opening)
@@ -421,7 +425,9 @@ export class KafkaClient {
 
   /** Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. */
   async #probe(address: BrokerAddress, clusterId: string | null): Promise<BrokerConnection> {
-    const connection = await this.#connect(address)
+    const shared = await this.#connect(address)
+    // Behind a fetch that waits for records, a healthy broker would seem silent.
+    const connection = shared.isBusy ? await this.#connect(address, { isSpare: true }) : shared
     const answer = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
     // `toAny` must not find this connection later.
     if (answer.clusterId !== clusterId) connection.close()
