@@ -232,10 +232,7 @@ test('a worker gets the jobs of a broker that has restarted without its data', {
   await expect.poll(() => values, { timeout: 20_000 }).toEqual(['mail'])
 })
 
-test.each([
-  ['it says that the topic is new', false],
-  ['it outlives a full reset', true],
-])('only a member that may read a topic can make its group begin at the start, if %s', async (_, resets) => {
+test('only a member that may read a topic can make its group begin at the start', async () => {
   const acls = [
     { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
     { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'read' },
@@ -244,10 +241,21 @@ test.each([
   const topics = ['letters', 'mails']
   await using broker = await createBroker({ topics, apply: { acls }, config: AUTHORIZER })
   const client = connectTo(broker.port)
-  const join = { memberEpoch: 0, subscribedTopicNames: topics }
-  if (resets) await heartbeat(client, join).then(() => broker.reset())
-  await heartbeat(client, resets ? join : { ...join, knownTopicIds: [] })
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: topics, knownTopicIds: [] })
   await expect.poll(() => startsOf(client)).toEqual({ letters: -1, mails: 0 })
+})
+
+test('a member that outlives a full reset keeps its start, although it may not read the topic yet', async () => {
+  const acls = [
+    { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
+    { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'describe' },
+  ] as const
+  await using broker = await createBroker({ topics: ['mails'], apply: { acls }, config: AUTHORIZER })
+  const client = connectTo(broker.port)
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: ['mails'] })
+  await broker.reset()
+  await heartbeat(client, { memberEpoch: 0, subscribedTopicNames: ['mails'] })
+  await expect.poll(() => startsOf(client)).toEqual({ mails: 0 })
 })
 
 test('after a full reset, a member of another library has waited for the topics of its last subscription', async () => {

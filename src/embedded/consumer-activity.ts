@@ -13,12 +13,10 @@
 
 import type { ConsumerObserver } from '../broker/dispatch/broker-context.ts'
 import type { FetchSessionPartition } from '../broker/fetching/fetch-sessions.ts'
-import { isAllowedOnTopic } from '../broker/requests/access.ts'
 import type { RequestContext } from '../broker/requests/request-context.ts'
 import type { ClientSession } from '../broker/requests/session.ts'
 import { JOIN_EPOCH } from '../coordinator/groups/heartbeat/members.ts'
 import type { ShareHeartbeat } from '../coordinator/groups/share/share-group.ts'
-import { AclOperation } from '../security/acl.ts'
 import { fitsTopicName } from '../storage/log/segment-names.ts'
 
 /** The most topics that are remembered for one member. The memory of groups does not count them. */
@@ -81,12 +79,9 @@ export class ConsumerActivity implements ConsumerObserver {
 
   outdatedTopicsOf({ broker }: RequestContext, groupId: string): Set<string> {
     const names = new Set<string>()
-    for (const [session, { share }] of this.#connections)
-      for (const [name, topicId] of share?.groupId === groupId ? share.topicIds : []) {
-        if (broker.cluster.metadata.findTopic(name)?.topicId === topicId) continue
-        // This moves the group's start, so the member that has waited needs the right to do that.
-        if (isAllowedOnTopic({ broker, session }, AclOperation.READ, name)) names.add(name)
-      }
+    for (const { share } of this.#connections.values())
+      for (const [name, topicId] of share?.groupId === groupId ? share.topicIds : [])
+        if (broker.cluster.metadata.findTopic(name)?.topicId !== topicId) names.add(name)
     return names
   }
 

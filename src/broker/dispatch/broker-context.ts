@@ -130,7 +130,7 @@ export interface ConsumerObserver {
     assigned: readonly { topicId: string }[],
   ): void
   onShareLeave(context: RequestContext): void
-  /** Returns the topics that were created since a connected member that may read them has subscribed. */
+  /** Returns the topics that were created since a connected member of a share group subscribed to them. */
   outdatedTopicsOf(context: RequestContext, groupId: string): ReadonlySet<string>
   /** Receives all partitions of a fetch, also those that only its session names. */
   onFetch(context: RequestContext, partitions: readonly FetchSessionPartition[]): void

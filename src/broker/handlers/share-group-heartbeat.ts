@@ -49,7 +49,8 @@ function findAwaitedTopics(request: ShareHeartbeat, context: HandlerContext): Se
   const names = subscribedTopicNames?.filter(name => {
     const topic = cluster.metadata.findTopic(name)
     if (!topic) return false
-    // This moves the group's start, so it needs the same right as AlterShareGroupOffsets.
+    // The broker cannot verify this claim, so it needs the same right as AlterShareGroupOffsets. A wait that
+    // the broker has seen needs none, as in any group: the member may get READ only after it has joined.
     const isNew = known?.has(topic.topicId) === false && isAllowedOnTopic(context, AclOperation.READ, name)
     return isNew || outdated?.has(name)
   })
