@@ -117,6 +117,19 @@ describe('a share group', () => {
     expect(script.coordinator.memory.usedBytes).toBeLessThan(10_000)
   })
 
+  test('holds that memory after a failover, also for a topic that it has not seen yet', async () => {
+    const script = await scriptAfter('worker a topics=u,v', 'topic u 1')
+    const { usedBytes } = script.coordinator.memory
+    await script.run('failover')
+    expect(script.coordinator.memory.usedBytes).toBe(usedBytes)
+  })
+
+  test('lets a member wait for another topic instead, although the memory is full', async () => {
+    const script = await scriptAfter('worker a topics=u')
+    script.memoryBytes = script.coordinator.memory.usedBytes
+    expect(await script.run('beat a topics=v')).toEqual([expect.stringContaining('a: epoch')])
+  })
+
   test('reads a new topic from its start, although the memory was full while its members ran', async () => {
     const script = await scriptAfter('worker a topics=u')
     script.memoryBytes = script.coordinator.memory.usedBytes

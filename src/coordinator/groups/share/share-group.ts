@@ -74,7 +74,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   readonly #readers = new LongKeyMap<number>()
   readonly #watch: TopicMonitor
   #topicsHash = 0
-  /** The number of subscribed topics that did not exist at the last `refresh`. */
+  /** The number of subscribed topics that the group has not seen yet. Memory is reserved for them. */
   #absentTopics = 0
   /** The ids of the members that were silent at the last check. */
   #silent: ReadonlySet<string> = new Set()
@@ -97,6 +97,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     group.#topicsHash = metadataHash
     if (topics) group.#topics = ShareTopics.decode(topics)
     group.restore(epoch, readMemberRecords(shareFormat, records, BLANK_SHARE_MEMBER), records)
+    const isUnseen = (name: string) => !group.#topics.has(group.#sharedOf(name).topicId)
+    group.#absentTopics = [...group.#readers.keys()].filter(isUnseen).length
     if (!group.#topics.isSettled) group.wake(world.clock.mono())
     return group
   }
@@ -145,7 +147,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const known = this.admit(heartbeat)
     const newNames = new Set(names?.filter(name => !this.#readers.has(name)))
     const added = this.#findMissing(newNames)
-    const reservedBytes = SMALLEST_TOPIC_BYTES * this.#countAbsent(newNames)
+    const dropped = this.#findDropped(known?.metadata.subscribedTopicNames ?? [], names)
+    const reservedBytes = SMALLEST_TOPIC_BYTES * (this.#countAbsent(newNames) - this.#countAbsent(dropped))
     const member = this.register(heartbeat, known, this.#topics.growthBy(added) + reservedBytes)
     this.#add(added, name => awaitedTopics?.has(name) ?? false)
     if (this.#silent.has(memberId)) this.#checkAt = Number.NEGATIVE_INFINITY
@@ -309,6 +312,13 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       this.#add(firsts, () => true)
     }
     return hasRoom
+  }
+
+  /** Returns the topics that lose their last reader if a member changes its subscription. */
+  #findDropped(before: readonly string[], after: readonly string[] | null): string[] {
+    if (!after) return []
+    const kept = new Set(after)
+    return before.filter(name => !kept.has(name) && this.#readers.get(name) === 1)
   }
 
   #countAbsent(names: Iterable<string>): number {
