@@ -60,6 +60,8 @@ export interface BrokerConnectionOptions {
 export interface RequestOptions {
   timeoutMs?: number
   version?: number
+  /** The time for which the broker may hold the request, as it does with a fetch that waits for records. */
+  heldMs?: number
   /** Returns a buffer of exactly this size for a large response. The decoded bytes are slices of it. */
   allocate?: ((bytes: number) => Buffer) | undefined
 }
@@ -79,6 +81,7 @@ interface Waiting extends Pick<RequestOptions, 'allocate'> {
   resolve(frame: Buffer): void
   reject(error: Error): void
   timer: Timer
+  heldMs: number
 }
 
 /** An open connection to a broker. */
@@ -130,9 +133,9 @@ export class BrokerConnection {
     return this.#failure === undefined
   }
 
-  /** Whether a request waits for its response. The broker answers a further one only after that. */
-  get isBusy(): boolean {
-    return this.#waiting.size > 0
+  /** The longest time for which the pending requests can delay a healthy broker's answer to a further one. */
+  get heldMs(): number {
+    return this.#waiting.values().reduce((sum, { heldMs }) => sum + heldMs, 0)
   }
 
   /** Whether the broker runs on this machine, or a tunnel to it begins here. */
@@ -230,7 +233,7 @@ export class BrokerConnection {
   /** Logs in again, after the responses to all earlier requests. Closes the connection if it cannot. */
   async #renew(login: ClientLogin): Promise<void> {
     try {
-      if (this.isBusy)
+      if (this.#waiting.size > 0)
         await new Promise<void>(resolve => {
           this.#onIdle = resolve
         })
@@ -329,7 +332,7 @@ export class BrokerConnection {
     api: Api<Request, Response>,
     version: number,
     body: Encodable<Request>,
-    { timeoutMs = this.#options.timeoutMs, allocate }: RequestOptions = {},
+    { timeoutMs = this.#options.timeoutMs, heldMs = 0, allocate }: RequestOptions = {},
   ): Promise<Buffer> {
     if (this.#failure) return Promise.reject(this.#failure)
     const correlationId = this.#nextId()
@@ -343,7 +346,7 @@ export class BrokerConnection {
         this.#fail(new ConnectionError(this.address, reason, { code: 'ETIMEDOUT', isTemporary: true }))
       }
       const timer = this.#options.world.clock.after(timeoutMs, expire, 'client-request')
-      this.#waiting.set(correlationId, { resolve, reject, timer, allocate })
+      this.#waiting.set(correlationId, { resolve, reject, timer, heldMs, allocate })
       this.#connection!.send(parts)
     })
   }

@@ -342,20 +342,16 @@ export class KafkaClient {
     this.#connections.clear()
   }
 
-  /** Returns the shared connection to a broker, or with `isSpare` a second one. */
-  async #connect(
-    broker: BrokerAddress,
-    { isSpare = false, isDoubtful = false } = {},
-  ): Promise<BrokerConnection> {
+  async #connect(broker: BrokerAddress, isDoubtful = false): Promise<BrokerConnection> {
     const address = this.#options.route?.(broker.nodeId) ?? broker
     if (this.#isClosed) throw new ConnectionError(address, 'the client was closed')
-    const key = `${formatAddress(address)}${isSpare ? ' spare' : ''}`
+    const key = formatAddress(address)
     const known = this.#connections.get(key)
     if (known) {
       const connection = await known
       if (connection.isOpen) return connection
       if (this.#connections.get(key) === known) this.#connections.delete(key)
-      return this.#connect(broker, { isSpare, isDoubtful: connection.wasIgnored })
+      return this.#connect(broker, connection.wasIgnored)
     }
     const opening = this.#open({ host: address.host, port: address.port }, isDoubtful)
     this.#connections.set(key, opening)
@@ -409,26 +405,30 @@ export class KafkaClient {
     if (this.#options.route) return false
     if (!this.#probing) {
       const addresses = this.#addresses()
-      const probes = Array.from({ length: Math.min(addresses.length, PROBES_MAX) }, () =>
-        this.#probe(addresses[this.#probes++ % addresses.length]!, clusterId),
-      )
+      let heldMs = 0
+      const probes = Array.from({ length: Math.min(addresses.length, PROBES_MAX) }, async () => {
+        const connection = await this.#connect(addresses[this.#probes++ % addresses.length]!)
+        heldMs = Math.max(heldMs, connection.heldMs)
+        return this.#probe(connection, clusterId)
+      })
       const found = Promise.any(probes).then(
         connection => (this.#preferred = connection),
         () => undefined,
       )
-      this.#probing = waitAtMost(this.clock, PROBE_MS, found, 'client-probe').finally(
-        () => (this.#probing = undefined),
-      )
+      const wait = (ms: number) => waitAtMost(this.clock, ms, found, 'client-probe')
+      this.#probing = wait(PROBE_MS)
+        // Behind a fetch that waits for records, a healthy broker would seem silent.
+        .then(connection => connection ?? wait(heldMs))
+        .finally(() => (this.#probing = undefined))
     }
     return (await this.#probing) !== undefined
   }
 
-  /** Returns a connection to a broker. Rejects unless it is of this cluster, and knows a controller. */
-  async #probe(address: BrokerAddress, clusterId: string | null): Promise<BrokerConnection> {
-    const shared = await this.#connect(address)
-    // Behind a fetch that waits for records, a healthy broker would seem silent.
-    const connection = shared.isBusy ? await this.#connect(address, { isSpare: true }) : shared
-    const answer = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
+  /** Returns the connection. Rejects unless its broker is of this cluster, and knows a controller. */
+  async #probe(connection: BrokerConnection, clusterId: string | null): Promise<BrokerConnection> {
+    const timeoutMs = this.timeoutMs + connection.heldMs
+    const request = { topics: [], allowAutoTopicCreation: false }
+    const answer = await connection.request(Metadata, request, { timeoutMs })
     // `toAny` must not find this connection later.
     if (answer.clusterId !== clusterId) connection.close()
     if (!connection.isOpen || answer.controllerId < 0) throw new KafkaError('NOT_CONTROLLER')

@@ -249,7 +249,7 @@ export class PartitionFetcher {
           })),
         })),
       }
-      return await connection.request(Fetch, request, { timeoutMs: maxWaitMs + ANSWER_MS })
+      return await connection.request(Fetch, request, { timeoutMs: maxWaitMs + ANSWER_MS, heldMs: maxWaitMs })
     } catch (error) {
       return error as Error
     }
