@@ -2,7 +2,7 @@
  * Reads the declarations of the package from its source, with their docstrings.
  *
  * The parser is rolldown's, and knows nothing of types. So a signature is the text of the source, and a
- * name is found by following imports. docs/decisions/0054-api-reference.md says why.
+ * name is found by following imports. docs/decisions/dependencies.md says why.
  */
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'

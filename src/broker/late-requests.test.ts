@@ -1,5 +1,5 @@
 /**
- * Requests between brokers that arrive after their sender has given up; see docs/decisions/0044.
+ * Requests between brokers that arrive after their sender has given up; see docs/decisions/replication.md.
  *
  * @module-tag system
  */

@@ -1,6 +1,7 @@
 /**
- * The one certificate that a cluster gets by ACME, for all its listeners (decision 0090). Every broker uses
- * it and answers the challenges. The controller alone talks to the authority: its Raft term is the lock.
+ * The one certificate that a cluster gets by ACME, for all its listeners (docs/decisions/security.md). Every
+ * broker uses it and answers the challenges. The controller alone talks to the authority: its Raft term is
+ * the lock.
  */
 import { selfSigned } from '../base/certificates/certificate-authority.ts'
 import type { DnsRecords } from '../base/certificates/dns-records.ts'

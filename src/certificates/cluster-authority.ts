@@ -1,7 +1,7 @@
 /**
  * The cluster's own certificate authority. The controller creates and rotates it. Each broker signs its own
- * certificate with the authority's key, so it needs no other node for that (decision 0091). The key of a
- * broker is never stored or sent.
+ * certificate with the authority's key, so it needs no other node for that (docs/decisions/security.md). The
+ * key of a broker is never stored or sent.
  *
  * A rotation has three commits:
  *

@@ -8,7 +8,7 @@
  * decompresses synchronously only if both the input and the output are small. `decompressTransient` is the
  * path of nearly all batches that producers send.
  *
- * docs/decisions/0003-compression-codecs.md explains the choice of libraries.
+ * docs/decisions/dependencies.md explains the choice of libraries.
  */
 
 import type * as Zlib from 'node:zlib'

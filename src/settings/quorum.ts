@@ -157,7 +157,8 @@ function requireDistinct(setting: string, servers: readonly QuorumServer[]): voi
 
 /**
  * Throws `SettingError` if the listener for the other nodes promises a login, but there is no secret. The
- * nodes do not speak SASL with each other, and the proof of the secret takes its place (decision 0048).
+ * nodes do not speak SASL with each other, and the proof of the secret takes its place
+ * (docs/decisions/security.md).
  */
 export function requireSecretForLogin({ listener: { name, protocol }, secret }: QuorumConfig): void {
   if (secret !== null || !hasSasl({ protocol })) return

@@ -14,7 +14,7 @@ import { Semaphore } from '../base/semaphore.ts'
 const OPEN_FILES_MAX = 1_000
 /**
  * Number of bytes that `read` reads at the same time. The disk and the thread pool serve calls in order, so
- * the journal's write waits for the reads under way (docs/decisions/0066-reading-from-files.md).
+ * the journal's write waits for the reads under way (docs/decisions/durability.md).
  */
 const READING_BYTES_MAX = 1 << 20
 /** A smaller read counts with this size, so that reads take at most four threads. */

@@ -26,7 +26,7 @@
  * - Apart from a first credit, loads take no more time than synchronous reads have saved, and a small part of
  *   the time that other reads have waited.
  *
- * `docs/decisions/0070-loading-cold-stores.md` has the reasons.
+ * `docs/decisions/engines.md` has the reasons.
  */
 import type { Clock } from '../base/clock.ts'
 import type { File } from '../base/disk.ts'

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { generatedPages } from '../../scripts/docs.ts'
 import { guides } from '../support/harness/guides.ts'
@@ -27,13 +27,12 @@ test('the README names only settings and files that exist', () => {
   for (const name of settings) expect(known).toContain(`\`${name}\``)
 })
 
-test('docs/README.md lists every page, and decisions by their titles', () => {
-  const index = read('docs/README.md')
+test('every page is listed in the index of its folder, or else in docs/README.md', () => {
   const pages = listFiles().filter(path => /^docs\/.*\.md$/.test(path) && path !== 'docs/README.md')
   const findings = pages.filter(path => {
-    if (!path.includes('/decisions/')) return !index.includes(`](${path.slice('docs/'.length)})`)
-    const [, number, title] = /^# (\d+): (.*)/.exec(read(path))!
-    return !index.includes(`| [${number}](${path.slice('docs/'.length)}) | ${title} |`)
+    const own = posix.join(posix.dirname(path), 'README.md')
+    const index = own !== path && pages.includes(own) ? own : 'docs/README.md'
+    return !read(index).includes(`](${posix.relative(posix.dirname(index), path)})`)
   })
   expect(findings).toEqual([])
 })

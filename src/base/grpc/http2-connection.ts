@@ -1,6 +1,6 @@
 /**
  * The server's side of a connection with HTTP/2. `node:http2` speaks the protocol, and this class limits what
- * the client can take (docs/decisions/0111-http2-from-node.md).
+ * the client can take (docs/decisions/dependencies.md).
  *
  * Invariants:
  * - A request that the client has cancelled counts towards its limit until the work has ended. A client that

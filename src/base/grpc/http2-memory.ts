@@ -1,5 +1,5 @@
 /**
- * Divides the memory of a server with HTTP/2 into pools (docs/decisions/0050-waiting-for-memory.md).
+ * Divides the memory of a server with HTTP/2 into pools (docs/decisions/limits.md).
  *
  * Invariant: a call that waits for a pool holds memory only of the pools above it in `Memory`. The last three
  * become free when clients read. So no wait is part of a cycle.

@@ -4,7 +4,7 @@
  * SQLite uses a file lock of the kernel. The kernel releases the lock when the process ends, so no lock
  * remains after a crash. The lock keeps out other processes, other brokers and threads of the same process,
  * and containers that share the folder. The file `.lock-holder` contains the name of the broker that holds
- * the lock. docs/decisions/0002-folder-lock.md compares the alternatives.
+ * the lock. docs/decisions/durability.md compares the alternatives.
  *
  * - No other code in this process may open and close `.lock`. When a process closes any descriptor of a file,
  *   POSIX releases all locks of the process on that file.

@@ -1,5 +1,5 @@
 /**
- * Tunes V8's garbage collector for the calls of `node:http2` (docs/decisions/0123-garbage-of-http2.md).
+ * Tunes V8's garbage collector for the calls of `node:http2` (docs/decisions/event-loop.md).
  *
  * Invariants:
  * - The flags apply to the whole process, so only its owner may set them.

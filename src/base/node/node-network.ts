@@ -4,7 +4,7 @@
  *
  * Hot path: all accepted connections read into the same buffer. By default, Node allocates a new buffer for
  * each read, which causes a garbage collection for every 30 MB received
- * (docs/decisions/0004-one-read-buffer.md).
+ * (docs/decisions/event-loop.md).
  */
 
 import { writeSync, writevSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * Divides an event loop between Kafka's clients and everything else (docs/decisions/0121-scheduler.md).
+ * Divides an event loop between Kafka's clients and everything else (docs/decisions/event-loop.md).
  *
  * Raft never waits here, and neither does the rest of a Kafka request after a read or a sync. But a produce
  * request needs about three turns of the loop, so its latency follows their length. While Kafka's clients are

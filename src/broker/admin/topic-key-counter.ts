@@ -6,7 +6,7 @@
  * once, in the background and mostly in a thread. A client that has waited long enough gets the keys that are
  * counted so far. The counting goes on until it reaches the place where the log ended when the client asked.
  * For the metrics, the broker rests after each step, so that all its counting takes no more than a small
- * share of one processor core (`docs/decisions/0030-counting-keys.md`).
+ * share of one processor core (`docs/decisions/kafka-protocol.md`).
  */
 
 import { type Clock, nextTurn, waitAtMost } from '../../base/clock.ts'

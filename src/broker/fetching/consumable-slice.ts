@@ -1,7 +1,7 @@
 /**
  * Makes a slice safe to send to any consumer, wherever it begins and ends. Quotas, the response memory, the
  * cache of the bucket and the end of a file all cut responses where Apache Kafka would not, and some clients
- * depend on the cut (decision 0109).
+ * depend on the cut (docs/decisions/kafka-protocol.md).
  *
  * Invariants:
  * - A slice that passes offsets has a record or a marker. kafkajs takes its position from these, and would

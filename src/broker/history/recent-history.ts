@@ -1,6 +1,6 @@
 /**
  * Samples the traffic of topics and the lag of groups, so that the console's charts are filled when a page
- * opens. The history is only in memory. docs/decisions/0130-history-for-charts.md has the reasons.
+ * opens. The history is only in memory. docs/decisions/services.md has the reasons.
  *
  * Invariant: a round of lags may wait for other brokers, but it never delays a sample of the traffic.
  */

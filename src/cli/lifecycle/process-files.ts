@@ -1,7 +1,7 @@
 /**
  * The two files through which `loggerhead status` and `loggerhead stop` talk to the process that has locked a
  * data folder. A user who may write to the folder may stop the process, so this needs no port, no login and
- * no signal (docs/decisions/0064-status-and-stop.md).
+ * no signal (docs/decisions/operations.md).
  *
  *     `.process`        the process writes its state and its addresses, as JSON
  *     `.stop-request`   `loggerhead stop` creates this empty file, and the process looks for it

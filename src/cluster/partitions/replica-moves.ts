@@ -6,7 +6,7 @@
  * the new directory.
  *
  * The move is complete when that record is durable. If the broker restarts earlier, it deletes the copy. If
- * it restarts later, it deletes the old folder. See docs/decisions/0012.
+ * it restarts later, it deletes the old folder. See docs/decisions/durability.md.
  */
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'

@@ -14,8 +14,9 @@
  *
  * A record is a suspect if it has one delivery left, and the one before has ended without an acknowledgement.
  * It may have crashed or frozen its member, or only have run beside a record that did. So it gets a member to
- * itself, and the records after it do not wait for that (decision 0109). Other last deliveries may have
- * neighbours. If such a one ends without an acknowledgement, it does not count, and leaves a suspect.
+ * itself, and the records after it do not wait for that (docs/decisions/kafka-protocol.md). Other last
+ * deliveries may have neighbours. If such a one ends without an acknowledgement, it does not count, and
+ * leaves a suspect.
  *
  * Invariants:
  * 1. An offset has at most one owner.

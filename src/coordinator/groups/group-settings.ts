@@ -2,7 +2,8 @@
  * Settings of the group coordinator, with Kafka's names in camelCase and Kafka's defaults.
  *
  * The intended differences from Kafka: the size of a group is limited by default, heartbeats and assignments
- * come sooner (decision 79), and the settings from `groupsMax` to `onRebalanced` do not exist in Kafka.
+ * come sooner (docs/decisions/kafka-protocol.md), and the settings from `groupsMax` to `onRebalanced` do not
+ * exist in Kafka.
  */
 import type { GroupType } from './group.ts'
 

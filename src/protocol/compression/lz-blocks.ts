@@ -1,7 +1,7 @@
 /**
  * Runs the LZ4 and Snappy decoders of `lz-blocks.wat`, which decode into memory that is used again. The
  * library that can do so accepts an LZ4 match at distance 0, which the reader of our stored batches refuses
- * (decision 0118).
+ * (docs/decisions/event-loop.md).
  *
  *   memory: │ input │ slack │ output │ slack │
  *

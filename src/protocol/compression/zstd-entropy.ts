@@ -3,7 +3,8 @@
  * of Go clients fails. Above all, libzstd does not check that a Huffman stream ends with its last literal.
  * Also finds the blocks that older versions of libzstd refuse, such as the one in librdkafka 2.3.
  *
- * A broker that cannot run WebAssembly recompresses produced batches instead (decision 0120).
+ * A broker that cannot run WebAssembly recompresses produced batches instead
+ * (docs/decisions/kafka-protocol.md).
  */
 
 import { KafkaError } from '../errors.ts'

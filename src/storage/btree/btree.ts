@@ -22,7 +22,7 @@
  * Reading order: `page.ts` and `tree.ts` (pages, search), `update.ts`, `split.ts` and `merge.ts` (changes),
  * `page-pool.ts` and `freelist.ts` (memory and disk space), `apply-queue.ts` (batches and readers),
  * `checkpoint.ts`, `btree-engine.ts`. `docs/formats/btree-page.md` describes the file,
- * `docs/decisions/0017-pages-are-copied.md` has the reasons.
+ * `docs/decisions/engines.md` has the reasons.
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, parentOf, replaceFile } from '../../base/disk.ts'

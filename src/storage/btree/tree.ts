@@ -21,7 +21,7 @@
  * - A step that throws a `PageMiss` has changed nothing, and is started again after the page has been loaded.
  *
  * `update.ts` puts and deletes entries, `split.ts` and `merge.ts` keep the tree balanced.
- * `docs/decisions/0017-pages-are-copied.md` has the reasons for copying.
+ * `docs/decisions/engines.md` has the reasons for copying.
  */
 import { BtreeCell } from './cell.ts'
 import type { Freelist } from './freelist.ts'

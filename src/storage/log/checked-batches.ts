@@ -9,7 +9,7 @@
  *
  * After compaction, offsets may be missing between the batches of a segment. Such a segment has a guard: a
  * file with checksums of all bytes, which are compared during the read. Its epochs are not compared with the
- * list, because epochs may decrease in a log that Kafka wrote. docs/decisions/0011-what-the-guard-is-for.md
+ * list, because epochs may decrease in a log that Kafka wrote. docs/decisions/durability.md
  * has the reasons.
  *
  * Hot path: every batch that a fetch reads from a file is checked here. Functions take separate arguments

@@ -79,7 +79,7 @@ export class GroupChecker {
 
   /**
    * Notes that a client asks for all committed offsets. Returns a function that checks the answer. `gaps` has
-   * those of each found partition: an offset in a gap is shown as its end (decision 0107).
+   * those of each found partition: an offset in a gap is shown as its end (docs/decisions/backups.md).
    */
   ask(): (found: readonly PartitionOffset[], gaps?: readonly (readonly OffsetGap[])[]) => void {
     const confirmed = new Map(this.#confirmed)

@@ -1,7 +1,7 @@
 /**
  * Pins a process to the build with which it has started. A broker loads much of its code on demand, possibly
  * weeks after an upgrade has replaced its files. Module hooks therefore take that code from the build's
- * archive, which stays open. docs/decisions/0124-pinned-build.md has the alternatives.
+ * archive, which stays open. docs/decisions/operations.md has the alternatives.
  *
  * Invariants:
  * - All of our own code in a process, in its threads and in its supervised children is of one build.

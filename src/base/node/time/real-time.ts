@@ -4,7 +4,7 @@
  *
  * The functions are kept when this file is loaded, so later fakes have no effect. If a fake is in place
  * already, a slower function that test runners leave alone does the work. Fakes replace the functions of
- * `node:timers` as well as the global ones (docs/decisions/0058-real-time-in-tests.md).
+ * `node:timers` as well as the global ones (docs/decisions/operations.md).
  */
 import * as hooks from 'node:perf_hooks'
 import * as timers from 'node:timers'

@@ -1,5 +1,5 @@
 /**
- * The records of a schedule topic. docs/decisions/0131-scheduled-jobs.md has the reasons.
+ * The records of a schedule topic. docs/decisions/kafka-protocol.md has the reasons.
  *
  *     key                   written by   contains
  *     job:VERSION:ID        add          the job, and its timing in the first header

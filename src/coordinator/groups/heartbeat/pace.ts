@@ -1,6 +1,6 @@
 /**
  * Decides how fast a group rebalances: when it computes a target assignment, and which heartbeat interval its
- * members get. Pure. Decision 79 has the reasons.
+ * members get. Pure. docs/decisions/kafka-protocol.md has the reasons.
  *
  * A member learns of a change only from its next heartbeat. So the interval is short while the group changes,
  * and the configured one otherwise.

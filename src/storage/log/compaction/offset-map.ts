@@ -4,7 +4,7 @@
  *
  * Instead of a key, the table stores 128 bits of the key's SHA-256. An entry therefore has 24 bytes,
  * regardless of the key's length. To create two different keys with the same 128 bits, an attacker would need
- * 2^64 hashes (docs/decisions/0006-compaction-keys.md).
+ * 2^64 hashes (docs/decisions/durability.md).
  *
  * The table uses open addressing with linear probing, and grows as keys are added. While it grows, the old
  * and the new table together stay within the limit. If the table is full, the current round of compaction
