@@ -1,6 +1,6 @@
 /**
- * The event bus: topics over HTTP, streams for browsers, and webhooks. docs/internals/event-bus.md follows an
- * event through its parts.
+ * The event bus: topics over HTTP, streams for browsers, and webhooks. docs/internals/service-designs.md
+ * outlines its design.
  */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'

@@ -1,6 +1,6 @@
 /**
  * The console: a page in the browser, and the API that it uses, on the port for health and metrics.
- * docs/internals/console.md follows a request through its parts.
+ * docs/internals/service-designs.md outlines its design.
  */
 import type { ServiceDefinition } from '../service.ts'
 

@@ -1,6 +1,6 @@
 /**
- * The object store: Amazon's S3 API, with a blob log for each bucket. docs/internals/objects.md follows a PUT
- * through its parts.
+ * The object store: Amazon's S3 API, with a blob log for each bucket. docs/internals/blob-log.md follows a
+ * PUT through its parts.
  */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'

@@ -1,6 +1,6 @@
 /**
  * A schema registry with the REST API of Confluent's, and with its records in the topic `_schemas`.
- * docs/internals/schema-registry.md follows a request through its parts.
+ * docs/internals/service-designs.md outlines its design.
  */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'

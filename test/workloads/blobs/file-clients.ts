@@ -1,7 +1,10 @@
 /**
  * Machines that have mounted a file system. Each one repeats a call on any broker until it has an answer, and
- * compares its own directory with a model. All of them rename one shared file. docs/internals/testing.md has
- * the rules.
+ * compares its own directory with a model. All of them rename one shared file.
+ *
+ * - Each answer is that of the model, in which every call runs once. No old bytes return after a truncation.
+ * - The shared entry always has one name, and at most one of the calls that rename it succeeds.
+ * - `mtime` grows with each change, and only then. A handle is stale exactly if its file is deleted.
  */
 import {
   type ArgsOf,

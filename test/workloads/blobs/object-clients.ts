@@ -1,6 +1,10 @@
 /**
  * Clients of S3. They put, copy, read and delete a few objects through all brokers. The segments are small,
- * so garbage is collected all the time. docs/internals/testing.md has the rules.
+ * so garbage is collected all the time.
+ *
+ * - The history is linearizable, and a GET returns a body that somebody has written, or fails.
+ * - Each acknowledged object has one event. Events are in order, and the last one of a key names its object.
+ * - All indexes are equal, including a rebuilt one. After everything is deleted, the space is freed.
  */
 import { hash } from 'node:crypto'
 import {

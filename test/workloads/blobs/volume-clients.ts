@@ -1,6 +1,10 @@
 /**
  * Two machines that compete for a volume, and an operator who takes snapshots, rolls back and releases.
- * docs/internals/testing.md has the rules.
+ *
+ * - Each block is a linearizable register. A snapshot counts as a read, and a rollback as a write.
+ * - After a newer connection or another holder has written, no write of an older connection takes effect.
+ * - A write is refused only if somebody else has tried to change the volume.
+ * - A snapshot never changes.
  */
 import { VOLUME_BLOCK_BYTES } from '../../../src/services/volumes/state/header.ts'
 import { findMisfitIn } from '../../support/checkers/linearizability.ts'
