@@ -459,6 +459,19 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       }),
   )
 
+  test('a fetcher stops at once while it waits for brokers that hold its fetches', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[1], [2], [3]])
+      const positions = [0, 1, 2].map(partition => ({ topic: 't', partition, offset: 0 }))
+      const fetcher = new PartitionFetcher(cluster.client.clone(), positions, { maxWaitMs: 30_000 })
+      const next = fetcher.batches().next()
+      await cluster.pause(700)
+      silence(cluster, 3)
+      await cluster.pause(42_000)
+      fetcher.stop()
+      expect(await Promise.race([next, cluster.pause(100)])).toMatchObject({ done: true })
+    }))
+
   test('a fetcher reads from the leaders if it cannot reach the follower in its rack', () => {
     const settings = (nodeId: number) => ({
       'broker.rack': `rack-${nodeId}`,

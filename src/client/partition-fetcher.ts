@@ -128,6 +128,7 @@ export class PartitionFetcher {
   #decompressedBytes = 0
   #pauses: Backoff | undefined
   #wake = () => {}
+  #onStop = () => {}
   #isStopped = false
 
   constructor(
@@ -162,6 +163,7 @@ export class PartitionFetcher {
     this.#isStopped = true
     this.#arrivals.length = 0
     this.#wake()
+    this.#onStop()
   }
 
   async *#takeNext(): AsyncGenerator<ReadBatch, void> {
@@ -345,7 +347,7 @@ export class PartitionFetcher {
    */
   async #recover(error: Error, source: number, asked: readonly Progress[]): Promise<void> {
     if (this.#isStopped) return
-    const mayRetry = await this.#pausesAfter(error, source).after(error, isRetriable)
+    const mayRetry = await this.#waitForRetry(error, source)
     if (this.#isStopped) return
     if (!mayRetry) throw error
     // The leader would name the same follower again, because it can reach it.
@@ -357,6 +359,16 @@ export class PartitionFetcher {
     this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
     else await this.#updateLeaders().catch(() => {})
+  }
+
+  /** After a silence, the client asks the other brokers, which may take `maxWaitMs`. `stop` ends that wait. */
+  #waitForRetry(error: Error, source: number): Promise<boolean> {
+    const mayRetry = this.#pausesAfter(error, source).after(error, isRetriable)
+    if (!isSilence(error)) return mayRetry
+    const stopped = new Promise<boolean>(resolve => {
+      this.#onStop = () => resolve(false)
+    })
+    return Promise.race([mayRetry, stopped])
   }
 
   #pausesAfter(error: Error, source: number): Backoff {
