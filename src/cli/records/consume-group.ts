@@ -124,7 +124,10 @@ class GroupSession {
   }
 
   async #print(member: GroupMembership, positions: readonly ReadPosition[]): Promise<void> {
-    this.#reader = new PartitionFetcher(this.#client, positions, this.#consumption.reading)
+    const { reading } = this.#consumption
+    // On a shared connection, heartbeats and commits would time out behind a fetch with a long wait.
+    const own = reading.maxWaitMs === undefined ? undefined : this.#client.clone()
+    this.#reader = new PartitionFetcher(own ?? this.#client, positions, reading)
     // The group may have started to rebalance while the start offsets were being looked up.
     if (this.#isRebalancing || this.#isOver) return
     // A timer commits, because the next batch may never come.
@@ -147,6 +150,7 @@ class GroupSession {
       }
     } finally {
       timer?.cancel()
+      await own?.close()
       // Otherwise, an older commit could arrive after the last one.
       await commits
     }
