@@ -96,7 +96,7 @@ test.each([
   [['config', '--config', '/nowhere'], '--config /nowhere cannot be read (ENOENT)'],
   [
     ['config', '--port', 'x'],
-    'listeners (--port) has PLAINTEXT://localhost:x: must be NAME://HOST:PORT, such as PLAINTEXT://localhost:9092',
+    'listeners (--port) contains PLAINTEXT://localhost:x: must be NAME://HOST:PORT, such as PLAINTEXT://localhost:9092',
   ],
   [
     ['start', '--set', 'num.partitions=0'],
@@ -108,7 +108,7 @@ test.each([
   ],
   [
     ['start', '--kafka-version', '3.10'],
-    'loggerhead.kafka.version=3.10 (--kafka-version): must be a release of Apache Kafka: 2.8, 3.0 to 3.9, or 4.0 to 4.4, or a patch release such as 3.6.1',
+    'loggerhead.kafka.version=3.10 (--kafka-version): must be an Apache Kafka release: 2.8, 3.0 to 3.9, or 4.0 to 4.4, or a patch release such as 3.6.1',
   ],
   [
     ['start', '--disable', 'etcd'],
@@ -184,7 +184,7 @@ test('prints the settings in force and where each was set, without secrets', () 
   expect(rows).toContain(`sasl.oauthbearer.client.credentials.client.secret=[hidden] # ${path}:3`)
   expect(rows).toHaveLength(5)
   expect(errors).toEqual([
-    `loggerhead: settings without effect here: sasl.oauthbearer.client.credentials.client.secret (${path}:3)`,
+    `loggerhead: settings that do not apply to Loggerhead: sasl.oauthbearer.client.credentials.client.secret (${path}:3)`,
   ])
 })
 

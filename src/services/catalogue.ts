@@ -45,7 +45,9 @@ export function allSettings(services: Services = SERVICES): SettingsTable {
 function settingsOf({ settings, port }: ServiceDefinition): Record<string, Setting> {
   if (!port) return settings
   const on = settings[port.setting]!.usualAddress
-  const doc = `Whether ${port.title} is served: at ${port.setting}, or else at ${on?.plain}. Unset: if that setting has an address.`
+  const doc =
+    `Whether to serve ${port.title}, on ${port.setting} or else on ${on?.plain}. ` +
+    'If unset, it is enabled when that setting has an address.'
   return { ...settings, [switchOf(port.name)]: portSwitch({ setting: port.setting, on }, doc) }
 }
 

@@ -43,7 +43,7 @@ export function endpoints(
     : (devPort ?? (scheme === 'http' ? 2379 : USUAL_PORTS[scheme]))
   const secure = `${scheme}s` in USUAL_PORTS ? `${scheme}s` : scheme
   const test = new RegExp(`^(?:${scheme}|${secure})${AFTER_SCHEME}`)
-  const allowed = `a list of addresses such as ${scheme}://localhost:${port} or ${secure}://:${port}, separated by commas`
+  const allowed = `a comma-separated list of addresses such as ${scheme}://localhost:${port} or ${secure}://:${port}`
   const usualAddress = { plain: `${scheme}://localhost:${port}`, inContainer: `${scheme}://:${port}` }
   return {
     usualAddress,

@@ -76,7 +76,10 @@ export class SettingsAgreement {
   get problem(): string | undefined {
     const differences = this.#findDifferences()
     if (differences.length === 0) return undefined
-    return `${differences.join('; ')}. Give all brokers the same value. Until then, they delete only what all of them would delete`
+    return (
+      `${differences.join('; ')}. Set the same value on all brokers. Until then, data is deleted only if ` +
+      'every broker would delete it'
+    )
   }
 
   #findDifferences(): string[] {

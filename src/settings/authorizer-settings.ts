@@ -5,28 +5,28 @@ export const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.Standar
 
 const authorizerClass = {
   test: new RegExp(`^(?:${STANDARD_AUTHORIZER.replaceAll('.', '\\.')})?$`),
-  allowed: `${STANDARD_AUTHORIZER}, because Loggerhead runs no Java classes, or empty for no access rules`,
+  allowed: `${STANDARD_AUTHORIZER} (Loggerhead does not run Java classes), or empty to disable ACLs`,
 }
 
 const principals = {
   test: /^(?:[^:;]+:[^;]+(?:;|$))*$/,
-  allowed: 'User:NAME, or several of them, separated by semicolons',
+  allowed: 'one or more User:NAME entries, separated by semicolons',
 }
 
 export const authorizerSettings = {
   'allow.everyone.if.no.acl.found': boolean(false, {
     mustAgree: true,
-    doc: 'Whether everyone can use a resource to which no access rule applies.',
+    doc: 'Whether a resource that no ACL matches is open to all users.',
   }),
   'authorizer.class.name': string('', {
     pattern: authorizerClass,
     mustAgree: true,
-    doc: `Set to ${STANDARD_AUTHORIZER}, clients can only do what access rules allow. Empty: they can do everything.`,
+    doc: `Set to ${STANDARD_AUTHORIZER} to enforce ACLs. If empty, every client is allowed to do everything.`,
   }),
   'super.users': string('', {
     pattern: principals,
     mustAgree: true,
-    doc: 'Users who can do everything, whatever the access rules say, as User:NAME;User:NAME.',
+    doc: 'Users who bypass all ACLs, written as User:NAME;User:NAME.',
   }),
 } as const
 

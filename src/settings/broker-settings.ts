@@ -22,7 +22,7 @@ import { transactionSettings } from './transaction-settings.ts'
 
 const addressLimits = {
   test: /^$|^[^,]+:\d{1,9}(,[^,]+:\d{1,9})*$/,
-  allowed: 'a list of ADDRESS:COUNT, separated by commas',
+  allowed: 'a comma-separated list of ADDRESS:COUNT',
 }
 
 /** The value of `replica.selector.class` with which consumers read in their own rack. */
@@ -38,73 +38,89 @@ export const kafkaSettings = {
   ...tokenSettings,
   ...transactionSettings,
   'advertised.listeners': list(null, {
-    doc: 'Addresses announced to clients, by listener name. Unset: the address the client connected to.',
+    doc:
+      'Addresses that clients are told to connect to, by listener name. If unset, the broker advertises ' +
+      'the address that the client connected to.',
   }),
   'auto.create.topics.enable': boolean(true, {
     mustAgree: true,
     doc: 'Whether a Metadata request creates missing topics.',
   }),
   'auto.leader.rebalance.enable': boolean(true, {
-    doc: 'In a cluster: whether partitions return to their preferred leader when it is available again.',
+    doc:
+      'Whether a cluster moves leadership back to the preferred leader of a partition once it is ' +
+      'available again.',
   }),
   'broker.id': int(-1, { doc: 'Older name of node.id.' }),
   'broker.rack': string(null, {
-    doc: 'Rack of this broker. The replicas of a partition are in different racks, if possible.',
+    doc:
+      'Rack or availability zone of this broker. Replicas of a partition are placed in different racks ' +
+      'where possible.',
   }),
   'compression.gzip.level': int(-1, {
     min: 1,
     max: 9,
     or: -1,
     dynamic: true,
-    doc: 'Level of gzip, for topics with compression.type=gzip.',
+    doc: 'Compression level for topics with compression.type=gzip.',
   }),
   'compression.type': string('producer', {
     oneOf: ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'],
     dynamic: true,
-    doc: 'Compression of stored batches; producer keeps the compression of the producer.',
+    doc: 'Codec in which batches are stored. With producer, they keep the codec that the producer chose.',
   }),
   'compression.zstd.level': int(3, {
     min: -131072,
     max: 22,
     dynamic: true,
-    doc: 'Level of zstd, for topics with compression.type=zstd.',
+    doc: 'Compression level for topics with compression.type=zstd.',
   }),
   'connection.failed.authentication.delay.ms': int(100, {
     min: 0,
-    doc: 'Time after which a client learns that its login has failed. It grows if an address fails often.',
+    doc:
+      'Delay before a client is told that authentication failed. It increases for addresses that fail ' +
+      'repeatedly.',
   }),
-  'connections.max.idle.ms': long(600_000, { doc: 'Closes a connection after this time without a request.' }),
+  'connections.max.idle.ms': long(600_000, {
+    doc: 'Time without a request after which the broker closes a connection.',
+  }),
   'connections.max.reauth.ms': long(0, {
-    doc: 'Time after which clients must log in again on an open connection. 0: never.',
+    doc: 'Time after which clients must reauthenticate on an open connection. 0 disables reauthentication.',
   }),
   'controller.listener.names': list(null, {
-    doc: 'Listener for the other nodes of a cluster. A node that runs alone does not open it. Empty: the one named CONTROLLER.',
+    doc:
+      'Listener for traffic between the nodes of a cluster. A standalone node does not open it. If ' +
+      'empty, the listener named CONTROLLER is used.',
   }),
   'controller.quorum.bootstrap.servers': list('', {
-    doc: 'Nodes of the cluster, as HOST:PORT. One is enough to join. They found a cluster if controller.quorum.voters is not set.',
+    doc:
+      'Nodes of the cluster, as HOST:PORT. One is enough to join an existing cluster. If ' +
+      'controller.quorum.voters is unset, these nodes form the new cluster.',
   }),
   'controller.quorum.election.timeout.ms': int(1000, {
     min: 0,
-    doc: 'In a cluster: shortest time without a leader after which a node asks to become the leader.',
+    doc: 'Minimum time without a leader before a node of a cluster starts an election.',
   }),
   'controller.quorum.voters': list('', {
-    doc: 'Nodes that found the cluster, as ID@HOST:PORT with the port of their controller listener. Any other node joins through them.',
+    doc:
+      'Nodes that form a new cluster, as ID@HOST:PORT with the port of their controller listener. Other ' +
+      'nodes join through them.',
   }),
   'controller.quota.window.num': int(11, {
     min: 1,
-    doc: 'Number of windows whose unused controller_mutation_rate quota a client can save up.',
+    doc: 'Number of windows over which a client can accumulate unused controller_mutation_rate quota.',
   }),
   'controller.quota.window.size.seconds': int(1, {
     min: 1,
-    doc: 'Length of each window of controller.quota.window.num.',
+    doc: 'Length of each window counted by controller.quota.window.num.',
   }),
   'cordoned.log.dirs': list('', {
     dynamic: true,
-    doc: 'Data directories that get no new partitions; * means all of them.',
+    doc: 'Data directories in which no new partitions are placed, or * for all of them.',
   }),
   'default.replication.factor': int(1, {
     mustAgree: true,
-    doc: 'Replication factor of topics that are created automatically or with -1.',
+    doc: 'Replication factor of topics that are created automatically or without an explicit factor (-1).',
   }),
   'delete.topic.enable': boolean(true, { mustAgree: true, doc: 'Whether clients can delete topics.' }),
   'fetch.max.bytes': int(57_671_680, {
@@ -112,7 +128,7 @@ export const kafkaSettings = {
     doc: 'Maximum size of a fetch response, even if the client requests more.',
   }),
   'group.initial.rebalance.delay.ms': int(3000, {
-    doc: 'Time that a new group waits for more members before its first rebalance.',
+    doc: 'How long a new group waits for more members before its first rebalance.',
   }),
   'group.max.session.timeout.ms': int(1_800_000, {
     doc: 'Longest session timeout that a member can request.',
@@ -120,11 +136,15 @@ export const kafkaSettings = {
   'group.max.size': int(1000, { kafka: 2_147_483_647, min: 1, doc: 'Maximum number of members in a group.' }),
   'group.min.session.timeout.ms': int(6000, { doc: 'Shortest session timeout that a member can request.' }),
   'inter.broker.listener.name': string(null, {
-    doc: 'Must be one of listeners. Brokers connect to each other on the listener in controller.listener.names.',
+    doc:
+      'Must name one of the listeners. Brokers always connect to each other on the listener in ' +
+      'controller.listener.names.',
   }),
   'leader.imbalance.check.interval.seconds': long(300, {
     min: 1,
-    doc: 'Time for which a preferred leader must be in sync before it leads again, if loggerhead.balance.delay.ms is longer.',
+    doc:
+      'How long a preferred leader must be in sync before it regains leadership. The shorter of this and ' +
+      'loggerhead.balance.delay.ms applies.',
   }),
   'listener.security.protocol.map': string(
     'SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT',
@@ -137,24 +157,24 @@ export const kafkaSettings = {
     kafka: 'PLAINTEXT://:9092',
     dynamic: true,
     doc:
-      'Addresses to listen on, as NAME://HOST:PORT. No host is every address, localhost is both ' +
-      'loopback addresses, port 0 is any free port.',
+      'Addresses to listen on, as NAME://HOST:PORT. An empty host means all interfaces, localhost ' +
+      'means both loopback addresses, and port 0 picks a free port.',
   }),
   'log.cleaner.backoff.ms': long(15000, {
     min: 0,
     dynamic: true,
-    doc: 'Time until the next check if no log needs compaction.',
+    doc: 'How long the log cleaner waits before checking again when there is nothing to compact.',
   }),
   'log.cleaner.dedupe.buffer.size': long(134_217_728, {
     min: 1_048_576,
     dynamic: true,
-    doc: 'Maximum memory for the keys of one compaction.',
+    doc: 'Maximum memory used to track keys during one compaction.',
   }),
   'log.cleaner.delete.retention.ms': long(86_400_000, {
     min: 0,
     dynamic: true,
     mustAgree: true,
-    doc: 'Time for which consumers can still read the tombstones of a compacted topic.',
+    doc: 'How long tombstones remain readable in a compacted topic.',
   }),
   'log.cleaner.enable': boolean(true, {
     mustAgree: true,
@@ -164,19 +184,21 @@ export const kafkaSettings = {
     min: 1,
     dynamic: true,
     mustAgree: true,
-    doc: 'Longest time that a record stays uncompacted.',
+    doc: 'Maximum time for which a record stays uncompacted.',
   }),
   'log.cleaner.min.cleanable.ratio': double(0.5, {
     min: 0,
     max: 1,
     dynamic: true,
-    doc: 'A log is compacted if at least this share of it was written after the last compaction.',
+    doc:
+      'Fraction of a log that must have been written since the last compaction before it is compacted ' +
+      'again.',
   }),
   'log.cleaner.min.compaction.lag.ms': long(0, {
     min: 0,
     dynamic: true,
     mustAgree: true,
-    doc: 'Shortest time that a record stays uncompacted.',
+    doc: 'Minimum time for which a record stays uncompacted.',
   }),
   'log.cleanup.policy': list('delete', {
     oneOf: ['compact', 'delete'],
@@ -188,33 +210,34 @@ export const kafkaSettings = {
     kafka: '/tmp/kafka-logs',
     doc: 'Data directory, used when log.dirs is not set.',
   }),
-  'log.dirs': list(null, { doc: 'Data directories. Partitions are distributed over them.' }),
+  'log.dirs': list(null, { doc: 'Data directories. Partitions are spread across them.' }),
   'log.flush.interval.messages': long(1, {
     kafka: LONG_MAX,
     min: 1,
     dynamic: true,
     doc:
-      'Number of records of a partition between two syncs. With 1, every acknowledged record is on disk. ' +
-      '2^63-1 leaves syncing to the operating system, and needs loggerhead.unsynced.acks.enable or --dev.',
+      'Number of records written to a partition between fsyncs. With 1, every acknowledged record is ' +
+      'on disk. 2^63-1 leaves flushing to the operating system, and requires ' +
+      'loggerhead.unsynced.acks.enable or --dev.',
   }),
   'log.flush.interval.ms': long(null, {
     min: 0,
     dynamic: true,
-    doc: 'Longest time before a record is synced.',
+    doc: 'Maximum time before a record is synced to disk.',
   }),
   'log.flush.scheduler.interval.ms': long(LONG_MAX, {
     min: 0,
-    doc: 'Used when log.flush.interval.ms is not set.',
+    doc: 'Fallback for log.flush.interval.ms when that is not set.',
   }),
   'log.index.interval.bytes': int(4096, {
     min: 0,
     dynamic: true,
-    doc: 'Bytes of log between two entries of the offset index.',
+    doc: 'Amount of log data between consecutive entries of the offset index.',
   }),
   'log.index.size.max.bytes': int(10_485_760, {
     min: 4,
     dynamic: true,
-    doc: 'Maximum size of an offset index. A full index starts a new segment.',
+    doc: 'Maximum size of an offset index. When the index is full, the log rolls to a new segment.',
   }),
   'log.message.timestamp.after.max.ms': long(3_600_000, {
     min: 0,
@@ -230,16 +253,16 @@ export const kafkaSettings = {
     oneOf: ['CreateTime', 'LogAppendTime'],
     dynamic: true,
     mustAgree: true,
-    doc: 'Timestamp of records: set by the producer (CreateTime) or by the broker (LogAppendTime).',
+    doc: 'Whether record timestamps are set by the producer (CreateTime) or by the broker (LogAppendTime).',
   }),
   'log.retention.bytes': long(-1, {
     dynamic: true,
     mustAgree: true,
-    doc: 'Size above which the oldest segments of a partition are deleted; -1 for no limit.',
+    doc: 'Size of a partition above which its oldest segments are deleted, or -1 for no limit.',
   }),
   'log.retention.check.interval.ms': long(300_000, {
     min: 1,
-    doc: 'Time between two searches for segments to delete.',
+    doc: 'Interval between checks for segments that retention allows to delete.',
   }),
   'log.retention.hours': int(168, {
     min: 1,
@@ -258,11 +281,11 @@ export const kafkaSettings = {
     or: -1,
     dynamic: true,
     mustAgree: true,
-    doc: 'How long records are kept; -1 for no limit.',
+    doc: 'How long records are kept, or -1 for no limit.',
   }),
   'log.roll.hours': int(168, {
     min: 1,
-    doc: 'Age at which a segment is closed. log.roll.ms takes precedence.',
+    doc: 'Age at which the log rolls to a new segment. log.roll.ms takes precedence.',
   }),
   'log.roll.jitter.hours': int(0, {
     min: 0,
@@ -273,39 +296,45 @@ export const kafkaSettings = {
     dynamic: true,
     doc: 'Maximum random time subtracted from log.roll.ms.',
   }),
-  'log.roll.ms': long(null, { min: 1, dynamic: true, doc: 'Age at which a segment is closed.' }),
+  'log.roll.ms': long(null, { min: 1, dynamic: true, doc: 'Age at which the log rolls to a new segment.' }),
   'log.segment.bytes': int(1_073_741_824, {
     min: 1_048_576,
     dynamic: true,
-    doc: 'Size at which a segment is closed.',
+    doc: 'Size at which the log rolls to a new segment.',
   }),
   'log.segment.delete.delay.ms': long(60000, {
     min: 0,
     dynamic: true,
-    doc: 'Time after which the files of a deleted segment are removed from the disk.',
+    doc: 'Delay before the files of a deleted segment are removed from disk.',
   }),
   'max.connection.creation.rate': int(200, {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of new connections per second. Further ones wait. One address gets at most half. Loopback addresses are exempt.',
+    doc:
+      'Maximum number of new connections per second; additional ones wait. One address can use at most ' +
+      'half of the rate. Loopback addresses are exempt.',
   }),
   'max.connections': int(10000, {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of connections. Further ones are closed. With TLS and little memory, the default is lower.',
+    doc:
+      'Maximum number of connections; additional ones are closed. The default is lower if TLS is enabled ' +
+      'and memory is scarce.',
   }),
   'max.connections.per.ip': int(5000, {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of connections from one address. Further ones wait. Loopback addresses are exempt.',
+    doc:
+      'Maximum number of connections per client address; additional ones wait. Loopback addresses are ' +
+      'exempt.',
   }),
   'max.connections.per.ip.overrides': string('', {
     pattern: addressLimits,
     dynamic: true,
-    doc: 'Replaces max.connections.per.ip for single addresses, including loopback addresses.',
+    doc: 'Overrides max.connections.per.ip for individual addresses, including loopback addresses.',
   }),
   'max.decompressed.message.bytes': int(2_147_483_639, {
     min: 1,
@@ -331,81 +360,93 @@ export const kafkaSettings = {
     min: 1,
     dynamic: true,
     mustAgree: true,
-    doc: 'Number of replicas that must have a record before a producer with acks=all gets its answer.',
+    doc: 'Minimum number of replicas that must store a record before a write with acks=all is acknowledged.',
   }),
-  'node.id': int(1, { kafka: null, min: 0, doc: 'Id of this node.' }),
+  'node.id': int(1, { kafka: null, min: 0, doc: 'Id of this node, unique within its cluster.' }),
   'num.partitions': int(1, {
     min: 1,
     mustAgree: true,
-    doc: 'Number of partitions of topics that are created automatically or with -1.',
+    doc: 'Number of partitions of topics that are created automatically or without an explicit count (-1).',
   }),
-  'offset.metadata.max.bytes': int(4096, { doc: 'Maximum length of the metadata of a committed offset.' }),
+  'offset.metadata.max.bytes': int(4096, {
+    doc: 'Maximum length of the metadata attached to a committed offset.',
+  }),
   'offsets.retention.check.interval.ms': long(600_000, {
     min: 1,
-    doc: 'Time between two searches for expired offsets.',
+    doc: 'Interval between checks for expired offsets.',
   }),
   'offsets.retention.minutes': int(10080, {
     min: 1,
     mustAgree: true,
-    doc: 'How long a group without members keeps its committed offsets.',
+    doc: 'How long an empty group keeps its committed offsets.',
   }),
   'offsets.topic.num.partitions': int(50, {
     min: 1,
-    doc: 'Number of partitions with which __consumer_offsets is created.',
+    doc: 'Number of partitions of __consumer_offsets, used when the topic is created.',
   }),
   'offsets.topic.replication.factor': short(1, {
     kafka: 3,
     min: 1,
     doc:
-      'Replication factor with which __consumer_offsets is created. ' +
-      'Unset in a cluster: 3, or the number of nodes if there are fewer. It grows to 5 when five nodes vote.',
+      'Replication factor of __consumer_offsets, used when the topic is created. If unset, a cluster ' +
+      'uses 3 (or its number of nodes, if smaller) and raises it to 5 once it has five voters.',
   }),
   'offsets.topic.segment.bytes': int(104_857_600, {
     min: 1,
-    doc: 'Size at which a segment of __consumer_offsets is closed.',
+    doc: 'Segment size of __consumer_offsets.',
   }),
   'process.roles': list('broker,controller', {
     kafka: null,
     oneOf: ['broker', 'controller'],
-    doc: 'Roles of this node. A broker serves clients and holds partitions. A controller may vote on the metadata.',
+    doc:
+      'Roles of this node. A broker serves clients and stores partitions. A controller is eligible to ' +
+      'vote in the metadata quorum.',
   }),
   'producer.id.expiration.ms': int(86_400_000, {
     min: 1,
     dynamic: true,
     mustAgree: true,
-    doc: 'How long an idle producer is remembered, to detect duplicates.',
+    doc: 'How long the broker remembers an idle producer for duplicate detection.',
   }),
   'quota.window.num': int(11, {
     min: 1,
     doc: 'Number of windows over which quotas measure rates, including the current one.',
   }),
-  'quota.window.size.seconds': int(1, { min: 1, doc: 'Length of each window of quota.window.num.' }),
+  'quota.window.size.seconds': int(1, { min: 1, doc: 'Length of each window counted by quota.window.num.' }),
   'replica.lag.time.max.ms': long(30000, {
-    doc: 'In a cluster: time after which a replica that has not caught up no longer counts as in sync.',
+    doc: 'How long a follower may go without catching up before it is removed from the in-sync replicas.',
   }),
   'replica.selector.class': string(null, {
     oneOf: [RACK_AWARE_SELECTOR, 'org.apache.kafka.common.replica.LeaderSelector'],
-    doc: 'In a cluster: whether consumers read from a replica in their rack (client.rack). Unset: from the leader.',
+    doc:
+      'Set to the rack-aware selector to let consumers fetch from a replica in their own rack ' +
+      '(client.rack). If unset, they fetch from the leader.',
   }),
   'sasl.enabled.mechanisms': list('SCRAM-SHA-256,SCRAM-SHA-512', {
     kafka: 'GSSAPI',
     dynamic: true,
-    doc: 'How clients can log in to SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.',
+    doc:
+      'Authentication mechanisms that SASL listeners offer: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or ' +
+      'OAUTHBEARER.',
   }),
   'sasl.jaas.config': password({
     dynamic: true,
-    doc: 'Users who can log in with PLAIN, as in Kafka: PlainLoginModule required user_NAME="PASSWORD" …;',
+    doc:
+      "Users for PLAIN authentication, in Kafka's syntax: PlainLoginModule required " +
+      'user_NAME="PASSWORD" …;',
   }),
   'sasl.server.max.receive.size': int(524_288, {
-    doc: 'Maximum size of a request before the client has logged in. A larger one closes the connection.',
+    doc:
+      'Maximum size of a request before the client has authenticated. A larger request closes the ' +
+      'connection.',
   }),
   'socket.request.max.bytes': int(104_857_600, {
     min: 1,
-    doc: 'Maximum size of a request. A larger one closes the connection.',
+    doc: 'Maximum size of a request. A larger request closes the connection.',
   }),
   'telemetry.max.bytes': int(1_048_576, {
     min: 1,
-    doc: 'Maximum size of the metrics in one push of a client, before decompression.',
+    doc: 'Maximum size of one push of client metrics, before decompression.',
   }),
 } as const
 

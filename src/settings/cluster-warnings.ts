@@ -15,7 +15,7 @@ const INTERNAL_TOPICS = [
     topic: TRANSACTION_TOPIC,
     stores: 'transactional ids',
   },
-  { setting: SHARE_FACTOR, topic: SHARE_STATE_TOPIC, stores: 'states of share groups' },
+  { setting: SHARE_FACTOR, topic: SHARE_STATE_TOPIC, stores: 'share group state' },
 ] as const
 
 /** Returns what the broker should warn about when it starts. */
@@ -38,7 +38,9 @@ function zooKeeperWarnings(settings: StartupSettings): string[] {
   const setting = 'zookeeper.connect'
   if (settings.quorum || !settings.given.has(setting)) return []
   return [
-    `${setting}${originNoteOf(settings, setting)} has no effect, so this broker runs alone. If several brokers are meant to form a cluster, give each a controller listener, controller.quorum.voters and loggerhead.cluster.secret, as docs/guides/cluster.md shows`,
+    `${setting}${originNoteOf(settings, setting)} has no effect, so this broker runs alone. To form a ` +
+      'cluster, configure a controller listener, controller.quorum.voters and loggerhead.cluster.secret ' +
+      'on each broker (see docs/guides/cluster.md)',
   ]
 }
 
@@ -57,7 +59,9 @@ function encryptionWarnings(settings: StartupSettings, { listener }: QuorumConfi
   if (!protocol?.endsWith('SSL')) return []
   const encrypted = listener.protocol.replace('PLAINTEXT', 'SSL')
   return [
-    `${shown(settings, setting)} demands encryption, but the brokers send each other all records on the listener ${listener.name}, which has none: set ${listener.name}:${encrypted} in listener.security.protocol.map, as docs/guides/cluster.md shows`,
+    `${shown(settings, setting)} specifies encryption, but brokers replicate all records over the ` +
+      `listener ${listener.name}, which is not encrypted: set ${listener.name}:${encrypted} in ` +
+      'listener.security.protocol.map (see docs/guides/cluster.md)',
   ]
 }
 
@@ -67,7 +71,9 @@ function portWarnings(settings: StartupSettings, { address, listener }: QuorumCo
   if (listener.advertised !== null || address.port === listener.port) return []
   const setting = 'controller.quorum.voters'
   return [
-    `${setting}${originNoteOf(settings, setting)} lists this node as ${formatAddress(address)}, but its listener ${listener.name} has port ${listener.port}: use the same port in both, unless something else forwards it`,
+    `${setting}${originNoteOf(settings, setting)} lists this node as ${formatAddress(address)}, but ` +
+      `its listener ${listener.name} uses port ${listener.port}: use the same port in both, unless the ` +
+      'port is forwarded',
   ]
 }
 
@@ -75,18 +81,19 @@ function portWarnings(settings: StartupSettings, { address, listener }: QuorumCo
 function linkWarnings(settings: StartupSettings, quorum: QuorumConfig): string[] {
   if (hasTls(quorum.listener)) {
     if (!settings.value(OPTIONAL_TLS)) return []
-    const remedy = 'remove it when all nodes have TLS'
+    const remedy = 'remove it once all nodes use TLS'
     return [`${shown(settings, OPTIONAL_TLS)} accepts other nodes without TLS: ${remedy}`]
   }
   if (quorum.secret !== null) return []
-  const remedy = 'set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same text on every node'
+  const remedy = 'set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same value on every node'
   if (areAllLocal(quorum)) {
     if (settings.value('authorizer.class.name') === '') return []
-    return [`every process on this machine can join the cluster, and so get around the ACLs: ${remedy}`]
+    return [`any process on this machine can join the cluster and bypass the ACLs: ${remedy}`]
   }
   const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
   return [
-    `${setting}${originNoteOf(settings, setting)} names nodes on other machines, but without a secret this node accepts only nodes on its own machine: ${remedy}`,
+    `${setting}${originNoteOf(settings, setting)} lists nodes on other machines, but without a secret ` +
+      `this node accepts only nodes on its own machine: ${remedy}`,
   ]
 }
 
@@ -100,7 +107,7 @@ function replicationWarnings(settings: StartupSettings): string[] {
     'transaction.state.log.replication.factor':
       'transactions are refused until __transaction_state can be created',
     [SHARE_FACTOR]: 'share groups get no partitions until __share_group_state can be created',
-    'default.replication.factor': 'topics that name no replication factor are refused',
+    'default.replication.factor': 'topics without an explicit replication factor are refused',
   } as const
   const count = brokerCountOf(settings)
   if (count === undefined) return []
@@ -110,7 +117,8 @@ function replicationWarnings(settings: StartupSettings): string[] {
     .filter(name => settings.value(name) > count)
     .map(
       name =>
-        `${shown(settings, name)} needs more brokers than ${brokers}: ${refused[name]}; set it to ${count}`,
+        `${shown(settings, name)} requires more brokers than ${brokers}: ${refused[name]}; set it to ` +
+        `${count}`,
     )
 }
 
@@ -125,21 +133,22 @@ function availabilityWarnings(settings: StartupSettings): string[] {
   if (brokerCountOf(settings) === 2) {
     const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
     return [
-      `${setting}${originNoteOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
+      `${setting}${originNoteOf(settings, setting)} lists two nodes. The cluster requires both, so it ` +
+        'is less available than a single broker: add a third node',
     ]
   }
   const raise = `${brokerCountOf(settings) ? '' : 'once there are three brokers, '}set it to 3`
-  const needsBoth = 'a partition with two replicas needs both, so it is less available than with one'
+  const needsBoth = 'a partition with two replicas requires both, so it is less available than with one'
   const warnings = INTERNAL_TOPICS.flatMap(({ setting, topic, stores }) => {
     const factor = settings.value(setting)
     // Unless it is set, the factor of the share states follows that of the offsets.
     if (factor > 2 || (setting === SHARE_FACTOR && settings.origin(setting) === undefined)) return []
-    const risk = factor === 2 ? needsBoth : `a lost disk takes some ${stores} with it`
+    const risk = factor === 2 ? needsBoth : `losing one disk loses some ${stores}`
     const remedy = `loggerhead cluster balance --replicas 3 --topic ${topic}`
-    return `${shown(settings, setting)}: ${risk}; ${raise}, and if ${topic} exists already, run \`${remedy}\``
+    return `${shown(settings, setting)}: ${risk}; ${raise}, and if ${topic} already exists, run \`${remedy}\``
   })
   if (settings.value('default.replication.factor') !== 2) return warnings
-  const remedy = `${raise}; \`loggerhead cluster health\` names the topics that have two already`
+  const remedy = `${raise}; \`loggerhead cluster health\` lists the topics that already have two replicas`
   return [...warnings, `${shown(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
 }
 

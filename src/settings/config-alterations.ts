@@ -225,7 +225,7 @@ function requireValues({ operations, replacement }: ConfigAlteration): void {
 function requireShort(wanted: Settings): void {
   for (const { length } of wanted.values()) {
     if (length <= VALUE_LENGTH_MAX) continue
-    const problem = `a value may have ${VALUE_LENGTH_MAX} characters, and one has ${length}`
+    const problem = `a value is limited to ${VALUE_LENGTH_MAX} characters, but one has ${length}`
     throw new KafkaError('INVALID_CONFIG', problem)
   }
 }
@@ -360,12 +360,14 @@ function requireApplicable(settings: EffectiveSettings, wanted: Settings): void 
   for (const name of BOUND_AT_START) {
     const text = wanted.get(name)
     if (text === undefined || text.trim() === settings.config.text(name)) continue
-    refuse(`${name} is bound at the start: change it in the settings that the broker starts with`)
+    refuse(
+      `${name} cannot be changed at runtime: change it in the startup configuration and restart the broker`,
+    )
   }
   for (const [name, text] of wanted) {
     const isRead = READ_AT_START.includes(findMeantSetting(name)?.name ?? '')
     if (isRead && text.trim() !== settings.config.text(name))
-      refuse(`${name} is read at the start: change it in the settings that the broker starts with`)
+      refuse(`${name} is read only at startup: change it in the startup configuration and restart the broker`)
   }
   for (const name of THREADS) {
     const text = wanted.get(name)
@@ -385,7 +387,7 @@ function requireApplicable(settings: EffectiveSettings, wanted: Settings): void 
     )
   }
   const [min, max] = ['log.cleaner.min.compaction.lag.ms', 'log.cleaner.max.compaction.lag.ms'] as const
-  if (Number(newText(min)) > Number(newText(max))) refuse(`${min} must not be above ${max}`)
+  if (Number(newText(min)) > Number(newText(max))) refuse(`${min} must not exceed ${max}`)
 }
 
 function requireGradual(name: string, wanted: number, present: number): void {

@@ -158,14 +158,14 @@ export class IgnoredSettings {
       const entry = findEntry(name) ?? findMeantSetting(name)
       // Of the settings with the prefix of a listener, only those for TLS are followed.
       const isFollowed = entry?.name === name || (entry?.setting.dynamic && entry.name.startsWith('ssl.'))
-      if (!entry) this.#warn(name, 'an unknown setting is kept without effect')
-      else if (entry.ignored || !isFollowed) this.#warn(name, 'a setting without effect was set')
+      if (!entry) this.#warn(name, 'an unknown setting was stored but has no effect')
+      else if (entry.ignored || !isFollowed) this.#warn(name, 'a setting that has no effect was set')
     }
   }
 
   warnOfTopic(topic: string, overrides: TopicOverrides): void {
     for (const name of overrides.keys()) {
-      if (whyIgnored(name)) this.#warn(name, `a setting without effect was set for ${topic}`)
+      if (whyIgnored(name)) this.#warn(name, `a setting that has no effect was set for ${topic}`)
     }
   }
 

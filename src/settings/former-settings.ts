@@ -42,7 +42,7 @@ export const REMOVED_SETTINGS: ReadonlyMap<string, string> = new Map([
   ['loggerhead.console.mode', 'set loggerhead.console.enable=false, or loggerhead.console.read.only=true'],
   ['loggerhead.group.straggler.delay.ms', 'use group.initial.rebalance.delay.ms'],
   ['loggerhead.kv.stream.watchers.max', 'a stream gets half of loggerhead.kv.watchers.max'],
-  ['loggerhead.kv.transaction.idle.ms', 'an unused transaction ends after 30 seconds'],
-  ['loggerhead.request.partitions.max', 'the limit follows loggerhead.partitions.max'],
+  ['loggerhead.kv.transaction.idle.ms', 'an idle transaction expires after 30 seconds'],
+  ['loggerhead.request.partitions.max', 'the limit is derived from loggerhead.partitions.max'],
   ['loggerhead.telemetry.decompressed.bytes', 'the limit is four times telemetry.max.bytes'],
 ])

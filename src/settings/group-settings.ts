@@ -23,7 +23,7 @@ const startOffset = {
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 export const DEAD_LETTER_COPIES = 'errors.deadletterqueue.copy.record.enable'
-const deadLetterTopic = { test: /^(?!__)/, allowed: 'a name that does not begin with __' }
+const deadLetterTopic = { test: /^(?!__)/, allowed: 'a name that does not start with __' }
 
 export const groupSettings: Readonly<Record<string, Setting>> = {
   'consumer.session.timeout.ms': int(45_000, { min: 1 }),

@@ -87,7 +87,7 @@ test('does not open listeners for controllers, and logs that', () => {
   })
   expect(listeners.map(({ name }) => name)).toEqual(['PLAINTEXT'])
   expect(notices).toEqual([
-    'CONTROLLER://localhost:9093 is for controllers and is not opened: this node runs alone. To let others join it, set loggerhead.cluster.secret and controller.quorum.voters',
+    'CONTROLLER://localhost:9093 is a controller listener and is not opened: this node runs alone. To let others join it, set loggerhead.cluster.secret and controller.quorum.voters',
   ])
 })
 
@@ -98,12 +98,14 @@ test('logs that a listener is open to other machines', () => {
     }).notices,
   ).toEqual([])
   expect(parse(['PLAINTEXT://:9092']).notices).toEqual([
-    'PLAINTEXT://:9092 is open to everyone who can reach it: there is no login',
+    'PLAINTEXT://:9092 is open to everyone who can reach it: it does not require authentication',
   ])
   const withTls = parse(['SSL://:9093', 'MTLS://:9094', 'SASL_SSL://:9095'], {
     protocolMap: `${protocolMap},MTLS:SSL`,
   })
-  expect(withTls.notices).toEqual(['SSL://:9093 is open to everyone who can reach it: there is no login'])
+  expect(withTls.notices).toEqual([
+    'SSL://:9093 is open to everyone who can reach it: it does not require authentication',
+  ])
 })
 
 test.each([
@@ -135,7 +137,7 @@ test.each([
 })
 
 test('refuses an unknown protocol', () => {
-  expect(() => parse(['A://:1'], { protocolMap: 'A:TLS' })).toThrow('has A:TLS: must be NAME:PROTOCOL')
+  expect(() => parse(['A://:1'], { protocolMap: 'A:TLS' })).toThrow('contains A:TLS: must be NAME:PROTOCOL')
 })
 
 test('refuses an inter.broker.listener.name that is not a listener', () => {

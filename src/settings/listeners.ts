@@ -111,7 +111,8 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
   if (!texts.isBroker && served.length > 0)
     throw new SettingError(
       'listeners',
-      `has ${served[0]!.text}, but a node that is only a controller serves no clients: list only the listener of controller.listener.names, or add broker to process.roles`,
+      `contains ${served[0]!.text}, but a controller-only node does not serve clients: list only the ` +
+        'listener in controller.listener.names, or add broker to process.roles',
     )
   if (texts.isBroker && served.length === 0)
     throw new SettingError('listeners', 'has no listener for clients, such as PLAINTEXT://localhost:9092')
@@ -199,14 +200,16 @@ export function controllerNamesOf(texts: ControllerTexts): readonly string[] {
     (served.length > 1 && served.find(({ port }) => port === listedPort))
   if (likely && (missing || isUneven))
     throw refusal(
-      `${likely.text}, which seems to be for controllers`,
-      `${putIn(likely.name)}, or give the controllers a name and a port that no listener for clients has`,
+      `${likely.text}, which appears to be meant for controllers`,
+      `${putIn(likely.name)}, or give the controller listener a name and port that no client listener ` +
+        'uses',
     )
   // As in Kafka, a node that is only a broker shows by the map of protocols that the name is intended.
   if (missing && isUneven && kraftRoles && (kraftRoles.includes('controller') || !protocols.has(missing)))
     throw refusal(
-      'the listener for controllers',
-      `if it is one of ${served.map(({ name }) => name).join(', ')}, ${putIn('its name')}; or else add a listener named ${missing} to listeners`,
+      'the controller listener',
+      `if it is one of ${served.map(({ name }) => name).join(', ')}, ${putIn('its name')}; otherwise ` +
+        `add a listener named ${missing} to listeners`,
     )
   return missing ? given : names
 }
@@ -242,8 +245,9 @@ function freeController(names: readonly string[], beside: Endpoint | undefined):
   throw new SettingError(
     'controller.listener.names',
     names.length === 0
-      ? 'must be set in a cluster, to the name of the listener for the other nodes, such as CONTROLLER'
-      : `is ${names.join(',')}, but listeners has no such name: add ${name}://:9093 to it`,
+      ? 'must be set in a cluster, to the name of the listener that nodes use to reach each other, such ' +
+          'as CONTROLLER'
+      : `is ${names.join(',')}, but listeners does not define that name: add ${name}://:9093 to it`,
   )
 }
 
@@ -278,11 +282,12 @@ function parseListener(setting: string, text: string): Endpoint {
   const [, name = '', bracketed, plain = '', digits = ''] =
     /^([\w.-]+):\/\/(?:\[([0-9a-fA-F:.]+(?:%\w+)?)\]|([\w.-]*)):(\d{1,5})$/.exec(text) ?? []
   const port = Number(digits)
-  if (name !== '' && port > 65535) throw new SettingError(setting, `has ${text}: a port is at most 65535`)
+  if (name !== '' && port > 65535)
+    throw new SettingError(setting, `contains ${text}: the port must not exceed 65535`)
   if (name === '') {
     throw new SettingError(
       setting,
-      `has ${text}: must be NAME://HOST:PORT, such as PLAINTEXT://localhost:9092`,
+      `contains ${text}: must be NAME://HOST:PORT, such as PLAINTEXT://localhost:9092`,
     )
   }
   return { name: name.toUpperCase(), host: bracketed ?? plain, port, text }
@@ -295,8 +300,8 @@ export function parseProtocolMap(text: string): Map<string, SecurityProtocol> {
       const [name = '', protocol = ''] = pair.split(':').map(part => part.trim().toUpperCase())
       const known = knownProtocols.find(one => one === protocol)
       if (name !== '' && known) return [name, known]
-      const allowed = `NAME:PROTOCOL with a protocol of ${knownProtocols.join(', ')}`
-      throw new SettingError('listener.security.protocol.map', `has ${pair}: must be ${allowed}`)
+      const allowed = `NAME:PROTOCOL, where PROTOCOL is one of ${knownProtocols.join(', ')}`
+      throw new SettingError('listener.security.protocol.map', `contains ${pair}: must be ${allowed}`)
     }),
   )
 }
@@ -306,9 +311,9 @@ function requireDistinct(endpoints: readonly Endpoint[]): void {
   const places = new Set<string>()
   for (const { name, host, port } of endpoints) {
     if (names.has(name))
-      throw new SettingError('listeners', `has two listeners with the name ${name}: names must differ`)
+      throw new SettingError('listeners', `contains two listeners named ${name}: names must be unique`)
     if (port !== 0 && places.has(`${host} ${port}`)) {
-      throw new SettingError('listeners', `has port ${port} twice for the same host: ports must differ`)
+      throw new SettingError('listeners', `uses port ${port} twice for the same host: ports must be unique`)
     }
     names.add(name)
     places.add(`${host} ${port}`)
@@ -318,17 +323,18 @@ function requireDistinct(endpoints: readonly Endpoint[]): void {
 function requireProtocol({ name, text }: Endpoint, protocols: ReadonlyMap<string, SecurityProtocol>): void {
   if (protocols.has(name)) return
   const hint = `add ${name}:PLAINTEXT to listener.security.protocol.map`
-  throw new SettingError('listeners', `has ${text}, a name without a protocol: ${hint}`)
+  throw new SettingError('listeners', `contains ${text}, whose name has no security protocol: ${hint}`)
 }
 
 function parseAdvertised(texts: readonly string[] | null, names: ReadonlySet<string>) {
   const advertised = new Map<string, { host: string; port: number }>()
   for (const text of texts ?? []) {
     const { name, host, port } = parseListener('advertised.listeners', text)
-    const refusal = (problem: string) => new SettingError('advertised.listeners', `has ${text}: ${problem}`)
-    if (!names.has(name)) throw refusal('listeners has no listener of that name')
+    const refusal = (problem: string) =>
+      new SettingError('advertised.listeners', `contains ${text}: ${problem}`)
+    if (!names.has(name)) throw refusal('listeners does not define that name')
     if (host === '0.0.0.0' || host === '::')
-      throw refusal('clients cannot connect to that address; name one they can reach')
+      throw refusal('clients cannot connect to that address; use one they can reach')
     advertised.set(name, { host, port })
   }
   return advertised
@@ -366,12 +372,12 @@ function isOpen(
 }
 
 function openNotice({ text }: Endpoint): string {
-  return `${text} is open to everyone who can reach it: there is no login`
+  return `${text} is open to everyone who can reach it: it does not require authentication`
 }
 
 function skippedNotice({ text }: Endpoint, controller: ListenerConfig | null): string {
   const why = controller
     ? `the other nodes use ${controller.name}`
     : 'this node runs alone. To let others join it, set loggerhead.cluster.secret and controller.quorum.voters'
-  return `${text} is for controllers and is not opened: ${why}`
+  return `${text} is a controller listener and is not opened: ${why}`
 }

@@ -210,21 +210,21 @@ const bearerLogins = { listeners: 'SASL_PLAINTEXT://:9093', 'sasl.enabled.mechan
 test.each([
   [
     { 'node.id': 1, 'broker.id': 2 },
-    'broker.id=2 (createBroker): must be the same as node.id=1; one of the two is enough',
+    'broker.id=2 (createBroker): must match node.id=1; you only need to set one of them',
   ],
   [
     { 'process.roles': 'controller' },
-    'process.roles (createBroker) is controller, but the settings name no cluster: add the role broker, or set controller.quorum.voters',
+    'process.roles (createBroker) is controller, but no cluster is configured: add the broker role, or set controller.quorum.voters',
   ],
-  [{ 'log.dirs': '/a, /b,/a' }, 'log.dirs=/a,/b,/a (createBroker): must not name a folder twice'],
-  [{ 'log.dirs': '' }, 'log.dirs= (createBroker): must name at least one folder'],
+  [{ 'log.dirs': '/a, /b,/a' }, 'log.dirs=/a,/b,/a (createBroker): must not list a directory twice'],
+  [{ 'log.dirs': '' }, 'log.dirs= (createBroker): must list at least one directory'],
   [
     { listeners: 'INTERNAL://:9093' },
-    'listeners (createBroker) has INTERNAL://:9093, a name without a protocol: add INTERNAL:PLAINTEXT to listener.security.protocol.map',
+    'listeners (createBroker) contains INTERNAL://:9093, whose name has no security protocol: add INTERNAL:PLAINTEXT to listener.security.protocol.map',
   ],
   [
     { 'group.min.session.timeout.ms': 9_000_000 },
-    'group.min.session.timeout.ms=9000000 (createBroker): must not be above group.max.session.timeout.ms=1800000',
+    'group.min.session.timeout.ms=9000000 (createBroker): must not exceed group.max.session.timeout.ms=1800000',
   ],
   [
     { 'loggerhead.kv.compaction.mode': 'revision', 'loggerhead.kv.compaction.retention': '5m' },
@@ -232,7 +232,7 @@ test.each([
   ],
   [
     bearerLogins,
-    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must be set, because of OAUTHBEARER. For development, loggerhead.oauthbearer.unsigned.enable=true accepts tokens without a signature',
+    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must be set when OAUTHBEARER is enabled. For development, loggerhead.oauthbearer.unsigned.enable=true accepts unsigned tokens',
   ],
   [
     {
@@ -250,7 +250,7 @@ test.each([
       'sasl.oauthbearer.allow.unverified.issuer': 'false',
       [`sasl.oauthbearer.expected.${claim === 'issuer' ? 'audience' : 'issuer'}`]: 'given',
     },
-    `sasl.oauthbearer.expected.${claim} for the listener SASL_PLAINTEXT: must be set, because of sasl.oauthbearer.allow.unverified.${claim}=false`,
+    `sasl.oauthbearer.expected.${claim} for the listener SASL_PLAINTEXT: must be set when sasl.oauthbearer.allow.unverified.${claim}=false`,
   ]),
 ])('refuses settings that contradict each other: %o', (overrides, problem) => {
   expect(problemsOf({ overrides })).toEqual([problem])
@@ -280,13 +280,13 @@ test('keeps unknown settings, and logs which settings are ignored', () => {
   expect(config.notices).toEqual([
     {
       level: 'warn',
-      text: 'unknown settings, kept without effect: plugin.server (server.properties:1), foo (KAFKA_FOO)',
+      text: 'unknown settings, kept but ignored: plugin.server (server.properties:1), foo (KAFKA_FOO)',
     },
     {
       level: 'warn',
-      text: 'settings without effect in this version: security.providers (server.properties:4)',
+      text: 'settings that have no effect in this version: security.providers (server.properties:4)',
     },
-    { level: 'info', text: 'settings without effect here: num.io.threads (server.properties:2)' },
+    { level: 'info', text: 'settings that do not apply to Loggerhead: num.io.threads (server.properties:2)' },
   ])
 })
 
@@ -321,9 +321,9 @@ test('warns of replication factors that one broker cannot provide', () => {
     },
   })
   expect(config.notices.map(({ level, text }) => `${level}: ${text}`)).toEqual([
-    'warn: offsets.topic.replication.factor=3 (KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR) needs more brokers than this one: consumer groups are refused until __consumer_offsets can be created; set it to 1',
-    'warn: transaction.state.log.replication.factor=3 (KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR) needs more brokers than this one: transactions are refused until __transaction_state can be created; set it to 1',
-    'warn: default.replication.factor=2 (KAFKA_DEFAULT_REPLICATION_FACTOR) needs more brokers than this one: topics that name no replication factor are refused; set it to 1',
+    'warn: offsets.topic.replication.factor=3 (KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR) requires more brokers than this one: consumer groups are refused until __consumer_offsets can be created; set it to 1',
+    'warn: transaction.state.log.replication.factor=3 (KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR) requires more brokers than this one: transactions are refused until __transaction_state can be created; set it to 1',
+    'warn: default.replication.factor=2 (KAFKA_DEFAULT_REPLICATION_FACTOR) requires more brokers than this one: topics without an explicit replication factor are refused; set it to 1',
   ])
 })
 

@@ -359,13 +359,18 @@ export class Config implements StartupSettings {
         !listeners.every(({ host }) => isLoopback(host))
       )
         return []
-      const text = `listeners${originNoteOf(this, 'listeners')} has only loopback addresses, which no published port and no other container reaches: leave out the host of the listener that they should use, as in NAME://:PORT`
+      const text =
+        `listeners${originNoteOf(this, 'listeners')} contains only loopback addresses, which published ` +
+        'ports and other containers cannot reach: omit the host from the listener that they should use, ' +
+        'as in NAME://:PORT'
       return [{ level: 'warn', text }]
     }
     const setting = `advertised.listeners${originNoteOf(this, 'advertised.listeners')}`
     return unservedEndpoints(listeners).map(({ advertised, listener }) => ({
       level: 'warn',
-      text: `${setting} sends clients to ${advertised}, where the broker does not listen: set listeners=${listener}, unless something else forwards that port`,
+      text:
+        `${setting} sends clients to ${advertised}, where the broker does not listen: set ` +
+        `listeners=${listener}, unless that port is forwarded`,
     }))
   }
 }
@@ -469,16 +474,16 @@ function contradictions(config: Config): string[] {
     config.isGiven('broker.id') &&
     config.text('node.id') !== config.text('broker.id')
   ) {
-    refuse('broker.id', `must be the same as node.id=${config.text('node.id')}; one of the two is enough`)
+    refuse('broker.id', `must match node.id=${config.text('node.id')}; you only need to set one of them`)
   }
   if (config.nodeId < 0) refuse('broker.id', 'must be 0 or more')
   if (config.value('group.min.session.timeout.ms') > config.value('group.max.session.timeout.ms')) {
-    refuse('group.min.session.timeout.ms', `must not be above ${shown('group.max.session.timeout.ms')}`)
+    refuse('group.min.session.timeout.ms', `must not exceed ${shown('group.max.session.timeout.ms')}`)
   }
   if (config.value('log.cleaner.min.compaction.lag.ms') > config.value('log.cleaner.max.compaction.lag.ms')) {
     refuse(
       'log.cleaner.min.compaction.lag.ms',
-      `must not be above ${shown('log.cleaner.max.compaction.lag.ms')}`,
+      `must not exceed ${shown('log.cleaner.max.compaction.lag.ms')}`,
     )
   }
   problems.push(...validateTierDefaults(config))
@@ -486,8 +491,8 @@ function contradictions(config: Config): string[] {
   if (config.value('loggerhead.kv.compaction.mode') === 'revision' && !/^\d+$/.test(config.value(retention)))
     refuse(retention, `must be a whole number, because of ${shown('loggerhead.kv.compaction.mode')}`)
   const dirs = config.isGiven('log.dirs') ? 'log.dirs' : 'log.dir'
-  if (config.logDirs.length === 0) refuse(dirs, 'must name at least one folder')
-  if (new Set(config.logDirs).size < config.logDirs.length) refuse(dirs, 'must not name a folder twice')
+  if (config.logDirs.length === 0) refuse(dirs, 'must list at least one directory')
+  if (new Set(config.logDirs).size < config.logDirs.length) refuse(dirs, 'must not list a directory twice')
   const unknown = findUnknownLogDirs(config, config.value('cordoned.log.dirs'))
   if (unknown.length > 0) refuse('cordoned.log.dirs', `not in ${dirs}: ${unknown.join(', ')}`)
   return problems
@@ -520,9 +525,9 @@ function ignoredNotices({ given, table }: Config): StartupNotice[] {
     return names.length === 0 ? [] : [{ level, text: `${what}: ${names.join(', ')}` }]
   }
   return [
-    ...notice('warn', 'unknown settings, kept without effect', entry => !entry),
-    ...notice('warn', 'settings without effect in this version', entry => entry?.ignored === 'planned'),
-    ...notice('info', 'settings without effect here', entry => entry?.ignored === 'unneeded'),
+    ...notice('warn', 'unknown settings, kept but ignored', entry => !entry),
+    ...notice('warn', 'settings that have no effect in this version', entry => entry?.ignored === 'planned'),
+    ...notice('info', 'settings that do not apply to Loggerhead', entry => entry?.ignored === 'unneeded'),
   ]
 }
 

@@ -29,7 +29,10 @@ function findReasonForOff(
     settings.valueFor(listener, 'sasl.oauthbearer.jwks.endpoint.url') ||
     settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned.enable')
   if (mechanism !== 'OAUTHBEARER' || !isForKafka || isConfigured) return undefined
-  return 'set sasl.oauthbearer.jwks.endpoint.url. For development, LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE=true accepts tokens without a signature'
+  return (
+    'set sasl.oauthbearer.jwks.endpoint.url. For development, ' +
+    'LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE=true accepts unsigned tokens'
+  )
 }
 
 /** Returns what is wrong with the mechanisms of the listeners. */
@@ -58,8 +61,8 @@ function tokenProblems(listener: string, settings: StartupSettings): string[] {
   if (!settings.valueFor(listener, keys) === isUnsigned)
     return isUnsigned ? [] : claimProblems(listener, settings)
   if (isUnsigned) return [`${keys} for the listener ${listener}: must not be set together with ${unsigned}`]
-  const remedy = `For development, ${unsigned} accepts tokens without a signature`
-  return [`${keys} for the listener ${listener}: must be set, because of OAUTHBEARER. ${remedy}`]
+  const remedy = `For development, ${unsigned} accepts unsigned tokens`
+  return [`${keys} for the listener ${listener}: must be set when OAUTHBEARER is enabled. ${remedy}`]
 }
 
 /** The claims of a signed token that the broker checks only if it knows what to expect. */
@@ -73,7 +76,7 @@ function claimProblems(listener: string, settings: StartupSettings): string[] {
   return CLAIMS.flatMap(({ expected, waiver }) =>
     settings.valueFor(listener, waiver) || settings.valueFor(listener, expected)?.length
       ? []
-      : `${expected} for the listener ${listener}: must be set, because of ${waiver}=false`,
+      : `${expected} for the listener ${listener}: must be set when ${waiver}=false`,
   )
 }
 
@@ -87,7 +90,8 @@ function mechanismWarnings(listeners: readonly ListenerConfig[], settings: Start
     settings.valueFor(name, 'sasl.enabled.mechanisms').flatMap(mechanism => {
       const reason = findReasonForOff(name, mechanism, settings)
       return reason
-        ? `the listener ${name} refuses logins with ${mechanism} (sasl.enabled.mechanisms): ${reason}`
+        ? `the listener ${name} rejects authentication with ${mechanism} (sasl.enabled.mechanisms): ` +
+            `${reason}`
         : []
     }),
   )
@@ -102,7 +106,8 @@ function audienceWarnings(listeners: readonly ListenerConfig[], settings: Startu
     .filter(({ name }) => !settings.valueFor(name, expected)?.length)
     .map(
       ({ name }) =>
-        `the listener ${name} accepts tokens that were made for other services. To prevent that, set ${expected}`,
+        `the listener ${name} accepts tokens that were issued for other services. To prevent that, set ` +
+        `${expected}`,
     )
 }
 
@@ -115,6 +120,6 @@ function passwordWarnings(listeners: readonly ListenerConfig[], settings: Startu
       const mechanisms = settings.valueFor(name, 'sasl.enabled.mechanisms').join(',')
       const given = `listeners=${name}://${host}:${port} with sasl.enabled.mechanisms=${mechanisms}`
       const remedy = 'use the protocol SASL_SSL instead of SASL_PLAINTEXT, or SCRAM-SHA-512 instead of PLAIN'
-      return `${given}: others in the network can read the passwords of clients. To prevent that, ${remedy}`
+      return `${given}: client passwords are sent over the network unencrypted. To prevent that, ${remedy}`
     })
 }

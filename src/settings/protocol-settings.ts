@@ -14,12 +14,16 @@ function commonSettingsOf<Type extends string>(type: Type) {
       kafka: 1_000,
       min: 0,
       dynamic: true,
-      doc: `Shortest time between two assignments of a ${type} group. A group also never spends more than a tenth of the time on them.`,
+      doc:
+        `Minimum interval between assignments in a ${type} group. In addition, a group spends at most a ` +
+        'tenth of its time on computing assignments.',
     }),
     'heartbeat.interval.ms': int(HEARTBEAT_SETTINGS.heartbeatIntervalMs, {
       kafka: 5_000,
       min: 1,
-      doc: `Time between the heartbeats of a member of a ${type} group. It is 100 ms while the group changes.`,
+      doc:
+        `Heartbeat interval for members of a ${type} group. It drops to 100 ms while the group is ` +
+        'changing.',
     }),
     'max.assignment.interval.ms': int(15_000, { min: 0, doc: bound('Longest', 'assignment.interval.ms') }),
     'max.heartbeat.interval.ms': int(15_000, { min: 1, doc: bound('Longest', 'heartbeat.interval.ms') }),
@@ -58,20 +62,20 @@ export const protocolSettings = {
   ...commonSettingsOf('streams'),
   'group.consumer.assignors': list('uniform,range', {
     oneOf: ['uniform', 'range'],
-    doc: 'The assignors that consumers can ask for with group.remote.assignor. The first one is the default.',
+    doc: 'Assignors that consumers can select with group.remote.assignor. The first is the default.',
   }),
   'group.consumer.migration.policy': string('bidirectional', {
     oneOf: ['DISABLED', 'DOWNGRADE', 'UPGRADE', 'BIDIRECTIONAL'],
     ignoreCase: true,
-    doc: 'In which directions a group with members may change between the classic and the consumer protocol.',
+    doc: 'Directions in which a non-empty group may migrate between the classic and consumer protocols.',
   }),
   'group.coordinator.rebalance.protocols': list('classic,consumer,streams', {
     oneOf: ['consumer', 'classic', 'share', 'streams'],
-    doc: 'The group protocols that clients can use. Classic groups and share groups are always on.',
+    doc: 'Group protocols that clients can use. Classic groups and share groups are always enabled.',
   }),
   'group.streams.initial.rebalance.delay.ms': int(STREAMS_SETTINGS.initialRebalanceDelayMs, {
     min: 0,
-    doc: 'Time that an empty streams group waits for more members before it assigns tasks.',
+    doc: 'How long an empty streams group waits for more members before it assigns tasks.',
   }),
   'group.streams.max.standby.replicas': int(2, {
     min: 0,
@@ -79,9 +83,9 @@ export const protocolSettings = {
   }),
   'group.streams.num.standby.replicas': int(0, {
     min: 0,
-    doc: 'Number of standby copies of each task that has state.',
+    doc: 'Number of standby replicas of each stateful task.',
   }),
   'group.streams.rack.aware.assignment.tags': list('', {
-    doc: 'The client tags, such as a zone, in which the copies of a task shall differ.',
+    doc: 'Client tags, such as a zone, across which the replicas of a task are spread.',
   }),
 }

@@ -96,17 +96,21 @@ describe('the start is refused', () => {
     [
       'a voter without an id',
       voters('1@a:9093,b:9093'),
-      'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) has b:9093: must be ID@HOST:PORT, such as 1@kafka-1:9093',
+      'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) contains b:9093: must be ID@HOST:PORT, such as 1@kafka-1:9093',
     ],
-    ['a port that does not exist', voters('1@a:0,2@b:9093'), 'has 1@a:0: must be ID@HOST:PORT'],
+    ['a port that does not exist', voters('1@a:0,2@b:9093'), 'contains 1@a:0: must be ID@HOST:PORT'],
     ['an id above 2^31−1', voters('1@a:9093,2147483648@b:9093'), 'has 2147483648@b:9093: must be'],
     [
       'a bootstrap server with an id',
       { ...voters(''), KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: '1@a:9093,2@b:9093' },
-      'controller.quorum.bootstrap.servers (KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS) has 1@a:9093: must be HOST:PORT, such as kafka-1:9093',
+      'controller.quorum.bootstrap.servers (KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS) contains 1@a:9093: must be HOST:PORT, such as kafka-1:9093',
     ],
-    ['an id that occurs twice', voters('1@a:9093,1@b:9093'), 'has id 1 twice: list every node once'],
-    ['an address that occurs twice', voters('1@a:9093,2@a:9093'), 'has a:9093 twice: list every node once'],
+    ['an id that occurs twice', voters('1@a:9093,1@b:9093'), 'contains id 1 twice: list every node once'],
+    [
+      'an address that occurs twice',
+      voters('1@a:9093,2@a:9093'),
+      'contains a:9093 twice: list every node once',
+    ],
     [
       'a listener for clients on a dedicated controller',
       { KAFKA_PROCESS_ROLES: 'controller' },
@@ -128,7 +132,7 @@ describe('the start is refused', () => {
         KAFKA_LISTENERS: 'PLAINTEXT://:19092,PLAINTEXT_HOST://:9092',
         KAFKA_CONTROLLER_LISTENER_NAMES: undefined,
       },
-      'controller.listener.names must be set in a cluster, to the name of the listener for the other nodes, such as CONTROLLER',
+      'controller.listener.names must be set in a cluster, to the name of the listener that nodes use to reach each other, such as CONTROLLER',
     ],
     [
       'a controller listener that does not exist',
@@ -136,7 +140,7 @@ describe('the start is refused', () => {
         KAFKA_LISTENERS: 'PLAINTEXT://:19092,PLAINTEXT_HOST://:9092',
         KAFKA_CONTROLLER_LISTENER_NAMES: 'RAFT',
       },
-      'controller.listener.names (KAFKA_CONTROLLER_LISTENER_NAMES) is RAFT, but listeners has no such name: add RAFT://:9093 to it',
+      'controller.listener.names (KAFKA_CONTROLLER_LISTENER_NAMES) is RAFT, but listeners does not define that name: add RAFT://:9093 to it',
     ],
     [
       'a login on the controller listener, without a secret',
@@ -159,7 +163,7 @@ describe('the secret', () => {
   test('a node without one warns that it accepts only nodes on its own machine', () => {
     const none = { LOGGERHEAD_CLUSTER_SECRET: undefined }
     expect(warningsOf(node(1, none))).toEqual([
-      'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) names nodes on other machines, but without a secret this node accepts only nodes on its own machine: set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same text on every node',
+      'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) lists nodes on other machines, but without a secret this node accepts only nodes on its own machine: set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same value on every node',
     ])
     expect(quorumOf(node(1, { LOGGERHEAD_CLUSTER_SECRET: '' })).secret, 'an empty one is none').toBeNull()
     const local = { ...none, KAFKA_CONTROLLER_QUORUM_VOTERS: '1@localhost:9093,2@127.0.0.1:2,3@[::1]:3' }
@@ -175,7 +179,7 @@ describe('the secret', () => {
     }
     expect(warningsOf(node(1, secure))).toEqual([])
     expect(warningsOf(node(1, { ...secure, LOGGERHEAD_CLUSTER_TLS_OPTIONAL: 'true' }))).toEqual([
-      'loggerhead.cluster.tls.optional=true (LOGGERHEAD_CLUSTER_TLS_OPTIONAL) accepts other nodes without TLS: remove it when all nodes have TLS',
+      'loggerhead.cluster.tls.optional=true (LOGGERHEAD_CLUSTER_TLS_OPTIONAL) accepts other nodes without TLS: remove it once all nodes use TLS',
     ])
   })
 })
@@ -200,9 +204,9 @@ describe('replication', () => {
       KAFKA_DEFAULT_REPLICATION_FACTOR: '1',
     }
     expect(warningsOf(node(1, env))).toEqual([
-      'offsets.topic.replication.factor=1 (KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR): a lost disk takes some consumer groups with it; set it to 3, and if __consumer_offsets exists already, run `loggerhead cluster balance --replicas 3 --topic __consumer_offsets`',
+      'offsets.topic.replication.factor=1 (KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR): losing one disk loses some consumer groups; set it to 3, and if __consumer_offsets already exists, run `loggerhead cluster balance --replicas 3 --topic __consumer_offsets`',
       expect.stringMatching(/^transaction.state.log.replication.factor=1 .* transactional ids /),
-      expect.stringMatching(/^share.coordinator.* states of share groups .* --topic __share_group_state`$/),
+      expect.stringMatching(/^share.coordinator.* share group state .* --topic __share_group_state`$/),
     ])
     expect(warningsOf(env), 'a single broker has no choice').toEqual([])
   })
@@ -231,7 +235,7 @@ describe('replication', () => {
   test('warns of factors above the number of nodes', () => {
     expect(warningsOf(node(1, { KAFKA_DEFAULT_REPLICATION_FACTOR: '3' }))).toEqual([])
     expect(warningsOf(node(1, { KAFKA_DEFAULT_REPLICATION_FACTOR: '4' }))).toEqual([
-      'default.replication.factor=4 (KAFKA_DEFAULT_REPLICATION_FACTOR) needs more brokers than the 3 of this cluster: topics that name no replication factor are refused; set it to 3',
+      'default.replication.factor=4 (KAFKA_DEFAULT_REPLICATION_FACTOR) requires more brokers than the 3 of this cluster: topics without an explicit replication factor are refused; set it to 3',
     ])
   })
 })
@@ -272,7 +276,7 @@ describe('the address that the cluster announces for a node', () => {
 
   test('prevents the start if no setting contains it', () => {
     const message =
-      'advertised.listeners has no address for the listener PLAINTEXT, and no other setting says how clients reach this node: add PLAINTEXT://HOST:PORT'
+      'advertised.listeners has no address for the listener PLAINTEXT, and no other setting tells clients how to reach this node: add PLAINTEXT://HOST:PORT'
     const unnamed = { KAFKA_CONTROLLER_QUORUM_VOTERS: '1@a:9093,2@0.0.0.0:9093' }
     expect(() => load(plain('PLAINTEXT://:9092', unnamed))).toThrow(message)
     const bootstrap = {

@@ -72,7 +72,7 @@ export function parseQuorumServers(
   if (isAlone(texts)) {
     if (roles.includes('broker')) return undefined
     const text =
-      'is controller, but the settings name no cluster: add the role broker, or set controller.quorum.voters'
+      'is controller, but no cluster is configured: add the broker role, or set controller.quorum.voters'
     throw new SettingError('process.roles', text)
   }
   const bootstrap = () =>
@@ -83,7 +83,9 @@ export function parseQuorumServers(
     throw new SettingError('node.id', 'must be set in a cluster, to a different number on each node')
   const isListed = servers.some(server => server.nodeId === nodeId)
   if (isListed && !roles.includes('controller')) {
-    const text = `is ${roles.join(',')}, but ${setting} lists this node: add the role controller, or give it another node.id`
+    const text =
+      `is ${roles.join(',')}, but ${setting} lists this node: add the controller role, or use a ` +
+      'different node.id'
     throw new SettingError('process.roles', text)
   }
   // Without ids, only the answers of the servers show whether this node is one of them.
@@ -139,7 +141,7 @@ function parseServer(setting: string, text: string): QuorumServer {
   const nodeId = id === undefined ? null : Number(id)
   if (port < 1 || port > 65_535 || hasId !== (nodeId !== null) || (nodeId ?? 0) > 2_147_483_647) {
     const allowed = hasId ? 'ID@HOST:PORT, such as 1@kafka-1:9093' : 'HOST:PORT, such as kafka-1:9093'
-    throw new SettingError(setting, `has ${text}: must be ${allowed}`)
+    throw new SettingError(setting, `contains ${text}: must be ${allowed}`)
   }
   return { nodeId, host: bracketed ?? plain, port }
 }
@@ -149,7 +151,7 @@ function requireDistinct(setting: string, servers: readonly QuorumServer[]): voi
   for (const { nodeId, host, port } of servers) {
     const place = `${host}:${port}`
     for (const what of nodeId === null ? [place] : [`id ${nodeId}`, place]) {
-      if (seen.has(what)) throw new SettingError(setting, `has ${what} twice: list every node once`)
+      if (seen.has(what)) throw new SettingError(setting, `contains ${what} twice: list every node once`)
       seen.add(what)
     }
   }
@@ -164,7 +166,9 @@ export function requireSecretForLogin({ listener: { name, protocol }, secret }: 
   if (secret !== null || !hasSasl({ protocol })) return
   throw new SettingError(
     'listener.security.protocol.map',
-    `has ${name}:${protocol}, but the nodes log in to each other with a shared secret, not as users: set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same long random text on every node`,
+    `contains ${name}:${protocol}, but nodes authenticate to each other with a shared secret, not as ` +
+      'users: set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same long random value on ' +
+      'every node',
   )
 }
 
@@ -201,7 +205,8 @@ export function registeredAddress(
   if (host) return { host, port: advertised?.port || boundPort }
   throw new SettingError(
     'advertised.listeners',
-    `has no address for the listener ${listener.name}, and no other setting says how clients reach this node: add ${listener.name}://HOST:PORT`,
+    `has no address for the listener ${listener.name}, and no other setting tells clients how to reach ` +
+      `this node: add ${listener.name}://HOST:PORT`,
   )
 }
 

@@ -108,7 +108,8 @@ export class PartitionSettings {
       : 'set loggerhead.unsynced.acks.enable=true or --dev to allow it'
     this.#logger.warn(
       { event: 'acks-stay-synced', topic },
-      `flush.messages asks for acks before a sync, but acks stay synced: ${remedy}`,
+      'flush.messages would acknowledge records before fsync, but writes are still synced first: ' +
+        `${remedy}`,
     )
   }
 }

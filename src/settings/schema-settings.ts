@@ -23,7 +23,8 @@ const strategy = string('TopicNameStrategy', {
   pattern: {
     test: STRATEGY,
     allowed:
-      'TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy, or the full name of its class in Java',
+      'TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy, or its fully qualified Java ' +
+      'class name',
   },
 })
 

@@ -39,7 +39,10 @@ export function findTypos(settings: readonly WrittenSetting[], table: SettingsTa
     const { name, raw, origin } = setting
     const swallowed = isOfFile(origin) ? findSwallowed(raw, table) : undefined
     if (swallowed)
-      return `${swallowed} (${origin}) has no effect, because it is read as part of a value: put it at the start of a line, and remove a backslash at the end of the line before`
+      return (
+        `${swallowed} (${origin}) has no effect, because it is parsed as part of another value: put it ` +
+        'at the start of a line, and remove any backslash at the end of the previous line'
+      )
     if (findMeantSetting(name, table) || isComposeVariable(origin)) return []
     if (isOwnName(name)) return `${name} (${origin}) ${unknownOwnText(name, table, origin)}`
     const meant = findMeantSecuritySetting(name, table)
@@ -78,7 +81,8 @@ export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessE
   const listeners = settings.value('listeners').map(text => text.split(':')[0]!.toLowerCase())
   const ofListeners = [...settings.given.values()].flatMap(({ name, text, origin }) => {
     const intended = listeners.map(one => findSplitName({ name, text }, one, settings)).find(Boolean)
-    if (intended) return `${name} (${origin}) names no listener${suggestionOf(name, [intended], origin)}`
+    if (intended)
+      return `${name} (${origin}) refers to an unknown listener${suggestionOf(name, [intended], origin)}`
     const [, typed = '', rest = ''] = /^listener\.name\.([^.]+)\.(.+)$/.exec(name) ?? []
     if (!KAFKA_SECURITY.test(findMeantSetting(name)?.name ?? '') || listeners.includes(typed)) return []
     if (settings.table.has(`${OWN}.${typed}.enable`)) return []
@@ -90,7 +94,7 @@ export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessE
         (letters(one) !== letters(typed) && one.length > 4 && isTypo(typed, one, 1)),
     )
     const suggestion = meant && suggestionOf(name, [`listener.name.${meant}.${rest}`], origin)
-    return suggestion ? `${name} (${origin}) names no listener${suggestion}` : []
+    return suggestion ? `${name} (${origin}) refers to an unknown listener${suggestion}` : []
   })
   const { given } = settings
   const lacksKey = given.get(`${OWN}.s3.listeners`)?.text && !given.get(`${OWN}.s3.access.key.id`)?.text
@@ -98,7 +102,10 @@ export function findContextTypos(settings: StartupSettings, env: NodeJS.ProcessE
   const isChosen = lacksKey && settings.isChosen(`${OWN}.s3.listeners`)
   const ofMinio = Object.keys(isChosen ? env : {})
     .filter(variable => env[variable] && MINIO_KEY.test(variable))
-    .map(variable => `${variable} is not read, so S3 has no key: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD`)
+    .map(
+      variable =>
+        `${variable} is ignored, so S3 has no access key: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD`,
+    )
   return [...ofListeners, ...ofMinio]
 }
 

@@ -197,7 +197,7 @@ export function list<D extends Maybe<string>, const Word extends string = string
     const value = items.flatMap(item => (item === '' ? [] : (findWord(item, rules) ?? [])))
     return value.length === items.length ? { value, text: items.join(',') } : undefined
   }
-  const allowed = textInWords(rules, 'a list, separated by commas', 'a list, separated by commas, of')
+  const allowed = textInWords(rules, 'a comma-separated list', 'a comma-separated list of')
   return setting('LIST', fallback, rules, allowed, parse)
 }
 
@@ -207,7 +207,7 @@ export function list<D extends Maybe<string>, const Word extends string = string
  */
 export function javaClass(fallback: string | null, rules: Rules = {}): Setting<string | null> {
   const parse = (text: string) => ({ value: text.trim(), text: text.trim() })
-  return setting('CLASS', fallback, rules, 'the name of a class', parse)
+  return setting('CLASS', fallback, rules, 'a class name', parse)
 }
 
 /** Defines a secret. Its value is never reported, logged or printed. */

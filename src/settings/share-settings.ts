@@ -4,24 +4,24 @@
 import { boolean, int, short, string } from './setting.ts'
 
 const bound = (word: string, name: string) => `${word} share.${name} that a group can set.`
-const ofTopic = (what: string) => `${what} of the topic __share_group_state, when the broker creates it.`
+const ofTopic = (what: string) => `${what} of __share_group_state, used when the topic is created.`
 
 export const shareSettings = {
   'errors.deadletterqueue.auto.create.topics.enable': boolean(false, {
     dynamic: true,
     mustAgree: true,
-    doc: 'Whether the broker creates the dead-letter topic of a share group when it needs it.',
+    doc: 'Whether the broker creates the dead-letter topic of a share group on demand.',
   }),
   'errors.deadletterqueue.topic.name.prefix': string('dlq.', {
     dynamic: true,
     mustAgree: true,
-    doc: 'The beginning that the name of a dead-letter topic must have.',
+    doc: 'Required prefix for the names of dead-letter topics.',
   }),
   'group.share.delivery.count.limit': int(5, {
     min: 2,
     max: 10,
     mustAgree: true,
-    doc: 'Number of deliveries after which a share group gives up on a record.',
+    doc: 'Number of delivery attempts after which a share group gives up on a record.',
   }),
   'group.share.max.delivery.count.limit': int(10, {
     min: 5,
@@ -40,7 +40,7 @@ export const shareSettings = {
   }),
   'group.share.max.share.sessions': int(2_000, {
     min: 1,
-    doc: 'Maximum number of members of share groups that fetch from this broker.',
+    doc: 'Maximum number of share group members that fetch from this broker.',
   }),
   'group.share.max.size': int(1_000, {
     kafka: 200,
@@ -67,13 +67,13 @@ export const shareSettings = {
   'group.share.partition.max.record.locks': int(2_000, {
     min: 100,
     max: 10_000,
-    doc: 'Number of records in a partition that a share group may have received, but not finished.',
+    doc: 'Maximum number of records per partition that a share group has received but not yet finished.',
   }),
   'group.share.record.lock.duration.ms': int(30_000, {
     min: 1_000,
     max: 3_600_000,
     mustAgree: true,
-    doc: 'Time that a member of a share group has for a record, unless it renews the lock.',
+    doc: 'How long a share group member can hold a record without renewing its lock.',
   }),
   'loggerhead.share.partitions.max': int(20_000, {
     min: 1,
@@ -82,12 +82,14 @@ export const shareSettings = {
   'loggerhead.share.records.max': int(1_000_000, {
     min: 1,
     internal: true,
-    doc: 'Number of delivered and unfinished records on this broker above which each partition of a share group gets only 20.',
+    doc:
+      'Number of delivered but unfinished records on this broker above which each partition of a share ' +
+      'group is limited to 20.',
   }),
   'share.coordinator.snapshot.update.records.per.snapshot': int(500, {
     min: 0,
     max: 500,
-    doc: 'Number of changes to the state of a share partition after which the whole state is written again.',
+    doc: 'Number of updates to a share partition between full snapshots of its state.',
   }),
   'share.coordinator.state.topic.min.isr': short(1, {
     kafka: 2,
@@ -98,11 +100,11 @@ export const shareSettings = {
   'share.coordinator.state.topic.replication.factor': short(1, {
     kafka: 3,
     min: 1,
-    doc: `${ofTopic('Replicas')} Unset: as many as __consumer_offsets gets.`,
+    doc: `${ofTopic('Replication factor')} If unset, it matches __consumer_offsets.`,
   }),
-  'share.coordinator.state.topic.segment.bytes': int(104_857_600, { min: 1, doc: ofTopic('segment.bytes') }),
+  'share.coordinator.state.topic.segment.bytes': int(104_857_600, { min: 1, doc: ofTopic('Segment size') }),
   'share.coordinator.write.timeout.ms': int(5_000, {
     min: 1,
-    doc: 'Time for which an acknowledgement waits for a share coordinator that cannot be reached.',
+    doc: 'How long an acknowledgement waits for an unreachable share coordinator.',
   }),
 } as const

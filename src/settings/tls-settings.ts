@@ -7,7 +7,9 @@ const stores = { oneOf: ['JKS', 'PKCS12', 'PEM'], ignoreCase: true, dynamic: tru
 /** Kafka's setting is a plain text. Here, a mistake in the rules is found at the start. */
 function principalRules(): Setting<string> {
   const { parse, ...rest } = string('DEFAULT', {
-    doc: 'How the subject of a client certificate becomes a user name: RULE:PATTERN/NAME/ or DEFAULT, separated by commas.',
+    doc:
+      'Rules that map the subject of a client certificate to a user name: a comma-separated list of ' +
+      'RULE:PATTERN/NAME/ or DEFAULT.',
   })
   return {
     ...rest,
@@ -18,44 +20,52 @@ function principalRules(): Setting<string> {
 
 export const tlsSettings = {
   'ssl.allow.dn.changes': boolean(false, {
-    doc: 'Whether a client may replace a certificate by one with another subject.',
+    doc:
+      'Whether a configuration change at runtime may replace a certificate with one that has a different ' +
+      'subject.',
   }),
   'ssl.allow.san.changes': boolean(false, {
-    doc: 'Whether a client may replace a certificate by one for other hosts.',
+    doc: 'Whether a configuration change at runtime may replace a certificate with one for different hosts.',
   }),
   'ssl.cipher.suites': list('', {
     dynamic: true,
-    doc: 'Allowed ciphers, with the names of Java or of OpenSSL. Empty: all that are safe.',
+    doc: 'Allowed cipher suites, by their Java or OpenSSL names. If empty, all secure suites are allowed.',
   }),
   'ssl.client.auth': string('none', {
     oneOf: ['required', 'requested', 'none'],
     dynamic: true,
-    doc: 'Whether clients must show a certificate (required), may show one (requested), or are not asked for one.',
+    doc:
+      'Whether a client certificate is mandatory (required), optional (requested) or not asked for ' +
+      '(none).',
   }),
   'ssl.enabled.protocols': list('TLSv1.2,TLSv1.3', {
     oneOf: ['TLSv1.2', 'TLSv1.3'],
     dynamic: true,
-    doc: 'Allowed versions of TLS.',
+    doc: 'Allowed TLS versions.',
   }),
   'ssl.endpoint.identification.algorithm': string('https', {
     oneOf: ['https', ''],
     dynamic: true,
-    doc: 'https: the certificate of another broker must be valid for its host. Empty: it need not.',
+    doc:
+      'With https, the certificate of another broker must match its host name. An empty value disables ' +
+      'this check.',
   }),
-  'ssl.key.password': password({ dynamic: true, doc: 'Password of an encrypted private key.' }),
+  'ssl.key.password': password({ dynamic: true, doc: 'Password for an encrypted private key.' }),
   'ssl.keystore.certificate.chain': password({
     dynamic: true,
-    doc: 'The certificate and those that lead to its authority, as text in the PEM format.',
+    doc: "The broker's certificate followed by its intermediate certificates, as PEM text.",
   }),
   'ssl.keystore.key': password({
     dynamic: true,
-    doc: 'The private key as text in the PEM format, for ssl.keystore.certificate.chain.',
+    doc: 'Private key for ssl.keystore.certificate.chain, as PEM text.',
   }),
   'ssl.keystore.location': string(null, {
     dynamic: true,
-    doc: 'File with the private key and its certificates. A new file is used without a restart.',
+    doc:
+      'File that contains the private key and its certificates. A replaced file is picked up without a ' +
+      'restart.',
   }),
-  'ssl.keystore.password': password({ dynamic: true, doc: 'Password of ssl.keystore.location.' }),
+  'ssl.keystore.password': password({ dynamic: true, doc: 'Password for ssl.keystore.location.' }),
   'ssl.keystore.type': string('JKS', {
     ...stores,
     doc: 'Format of ssl.keystore.location. With JKS, the broker reads all three formats. With PKCS12, it also reads JKS, as Java does.',
@@ -64,17 +74,17 @@ export const tlsSettings = {
   'ssl.protocol': string('TLSv1.3', {
     oneOf: ['TLS', 'TLSv1.2', 'TLSv1.3'],
     dynamic: true,
-    doc: 'Newest allowed version of TLS.',
+    doc: 'Highest allowed TLS version.',
   }),
   'ssl.truststore.certificates': password({
     dynamic: true,
-    doc: 'Certificates of the authorities that issue client certificates, as text in the PEM format.',
+    doc: 'CA certificates used to verify client certificates, as PEM text.',
   }),
   'ssl.truststore.location': string(null, {
     dynamic: true,
-    doc: 'File with the certificates of the authorities that issue client certificates.',
+    doc: 'File with the CA certificates used to verify client certificates.',
   }),
-  'ssl.truststore.password': password({ dynamic: true, doc: 'Password of ssl.truststore.location.' }),
+  'ssl.truststore.password': password({ dynamic: true, doc: 'Password for ssl.truststore.location.' }),
   'ssl.truststore.type': string('JKS', {
     ...stores,
     doc: 'Format of ssl.truststore.location, as for ssl.keystore.type.',

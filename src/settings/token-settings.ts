@@ -4,58 +4,70 @@ import { boolean, int, list, long, password, string } from './setting.ts'
 export const tokenSettings = {
   'delegation.token.expiry.check.interval.ms': long(3_600_000, {
     min: 1,
-    doc: 'Time between two removals of expired delegation tokens.',
+    doc: 'Interval between removals of expired delegation tokens.',
   }),
   'delegation.token.expiry.time.ms': long(86_400_000, {
     min: 1,
     mustAgree: true,
-    doc: 'Time after which a delegation token expires, if nobody renews it.',
+    doc: 'Time after which a delegation token expires unless it is renewed.',
   }),
   'delegation.token.max.lifetime.ms': long(604_800_000, {
     min: 1,
     mustAgree: true,
-    doc: 'Time after which a delegation token ends, even if it was renewed.',
+    doc: 'Maximum lifetime of a delegation token, including renewals.',
   }),
   'delegation.token.secret.key': password({
-    doc: 'Secret from which the passwords of delegation tokens and the secrets of access keys are made. All brokers need the same. Unset: no such tokens.',
+    doc:
+      'Secret from which delegation token passwords and access key secrets are derived. It must be the ' +
+      'same on all brokers. If unset, these tokens are disabled.',
   }),
   'sasl.oauthbearer.allow.unverified.audience': boolean(true, {
     kafka: false,
-    doc: 'If false, a broker with the keys of an identity provider starts only with sasl.oauthbearer.expected.audience.',
+    doc:
+      "If false, a broker that uses an identity provider's keys refuses to start without " +
+      'sasl.oauthbearer.expected.audience.',
   }),
   'sasl.oauthbearer.allow.unverified.issuer': boolean(true, {
     kafka: false,
-    doc: 'If false, a broker with the keys of an identity provider starts only with sasl.oauthbearer.expected.issuer.',
+    doc:
+      "If false, a broker that uses an identity provider's keys refuses to start without " +
+      'sasl.oauthbearer.expected.issuer.',
   }),
   'sasl.oauthbearer.clock.skew.seconds': int(30, {
-    doc: 'Largest difference between the clocks of the broker and the identity provider.',
+    doc: 'Maximum tolerated clock difference between the broker and the identity provider.',
   }),
   'sasl.oauthbearer.expected.audience': list('', {
-    doc: 'Names of this service. A token must be for one of them. Empty: tokens for any service are accepted.',
+    doc:
+      'Accepted audiences. A token must be intended for one of them. If empty, tokens for any service ' +
+      'are accepted.',
   }),
   'sasl.oauthbearer.expected.issuer': string(null, {
-    doc: 'The identity provider that must have issued a token. Unset: any whose signature is right.',
+    doc:
+      'Required issuer of tokens. If unset, any token with a valid signature is accepted, whatever its ' +
+      'issuer.',
   }),
   'sasl.oauthbearer.jwks.endpoint.refresh.ms': long(3_600_000, {
-    doc: 'Time until the keys of the identity provider are read again.',
+    doc: "Interval between reloads of the identity provider's keys.",
   }),
   'sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms': long(10_000, {
-    doc: 'Longest time until the broker tries again to read the keys of the identity provider.',
+    doc: "Maximum delay between attempts to load the identity provider's keys.",
   }),
   'sasl.oauthbearer.jwks.endpoint.retry.backoff.ms': long(100, {
-    doc: 'Time until the broker tries again to read the keys. It doubles with each failure.',
+    doc: "Initial delay between attempts to load the identity provider's keys. It doubles with each failure.",
   }),
   'sasl.oauthbearer.jwks.endpoint.url': string(null, {
     pattern: {
       test: /^(?:https|file):\/\/\S+$|^$/,
-      allowed: 'an address that begins with https:// or file://',
+      allowed: 'an https:// or file:// URL',
     },
-    doc: 'Address or file with the keys (JWKS) of the identity provider. OAUTHBEARER checks tokens with them.',
+    doc:
+      "URL of the identity provider's key set (JWKS), which OAUTHBEARER uses to verify tokens. It can " +
+      'also point to a file.',
   }),
   'sasl.oauthbearer.scope.claim.name': string('scope', {
-    doc: 'Claim of a token with its scopes. A token in which it is malformed is refused.',
+    doc: 'Claim that contains the scopes of a token. Tokens in which it is malformed are rejected.',
   }),
   'sasl.oauthbearer.sub.claim.name': string('sub', {
-    doc: 'Claim of a token with the name of the user.',
+    doc: 'Claim that contains the user name.',
   }),
 } as const

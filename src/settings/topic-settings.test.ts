@@ -115,7 +115,7 @@ test.each([
   [
     'cleanup.policy',
     'keep',
-    'Invalid value keep for configuration cleanup.policy: must be a list, separated by commas, of compact, delete',
+    'Invalid value keep for configuration cleanup.policy: must be a comma-separated list of compact, delete',
   ],
   [
     'compression.gzip.level',
@@ -151,7 +151,7 @@ test('refuses a minimum compaction lag above the maximum', () => {
     { name: 'max.compaction.lag.ms', value: '5' },
   ]
   expect(() => parseTopicSettings(config, wanted)).toThrow(
-    'min.compaction.lag.ms=10 is above max.compaction.lag.ms=5',
+    'min.compaction.lag.ms=10 exceeds max.compaction.lag.ms=5',
   )
 })
 

@@ -46,7 +46,7 @@ type BrokerValueOf<N extends keyof BrokerSettings> = BrokerSettings[N] extends S
 
 const throttledReplicas = {
   test: /^(\*|\d+:\d+|)$/,
-  allowed: '* or a list of PARTITION:BROKER, separated by commas',
+  allowed: '* or a comma-separated list of PARTITION:BROKER',
 }
 
 /** All topic settings by name. */
@@ -149,7 +149,7 @@ export function parseTopicSettings(
   const read = topicSettingsReader(settings, overrides)
   const [min, max] = [read('min.compaction.lag.ms'), read('max.compaction.lag.ms')]
   if (min > max) {
-    const problem = `min.compaction.lag.ms=${min} is above max.compaction.lag.ms=${max}`
+    const problem = `min.compaction.lag.ms=${min} exceeds max.compaction.lag.ms=${max}`
     throw new KafkaError('INVALID_CONFIG', problem)
   }
   return overrides

@@ -6,33 +6,41 @@ import { endpoints } from '../endpoints.ts'
 export const settings = {
   'loggerhead.events.request.max.bytes': int(1 << 20, {
     min: 1,
-    doc: "Maximum size of a request that publishes to /events/v1. The topic's max.message.bytes applies too.",
+    doc: "Maximum size of a publish request to /events/v1. The topic's max.message.bytes also applies.",
   }),
   'loggerhead.events.requests.memory.bytes': int(64 << 20, {
     min: 1,
-    doc: 'Maximum size of the records that the event bus has taken and that are not committed yet. One user gets at most half of what the others leave. Further requests get status 503.',
+    doc:
+      'Memory for records that the event bus has accepted but not yet committed. One user can take at ' +
+      'most half of what other users leave free. Requests beyond the limit get status 503.',
   }),
   'loggerhead.events.delivery.memory.bytes': int(256 << 20, {
     min: 1 << 20,
-    doc: 'Memory for the records that subscriptions, streams, queues and consumer instances have read and not delivered yet. When it is full, readers of large records wait.',
+    doc:
+      'Memory for records that subscriptions, streams, queues and consumer instances have read but not ' +
+      'yet delivered. When it is exhausted, readers of large records wait.',
   }),
   'loggerhead.events.consumers.max': int(500, {
     min: 0,
-    doc: 'Maximum number of consumer instances of the REST Proxy on one broker.',
+    doc: 'Maximum number of REST Proxy consumer instances per broker.',
   }),
   'loggerhead.events.idempotency.keys.max': int(500_000, {
     min: 1,
-    doc: 'Maximum number of values of Idempotency-Key that a broker remembers for the partitions that it leads. Each takes about 150 bytes for three minutes. Requests with further keys get status 503.',
+    doc:
+      'Maximum number of Idempotency-Key values that a broker tracks for the partitions it leads. Each ' +
+      'uses about 150 bytes for three minutes. At the limit, requests with new keys get status 503.',
   }),
   'loggerhead.events.listeners': endpoints('', {
     devPort: 8082,
     doc:
-      'Where the event bus listens, such as http://localhost:8082, which is the default with --dev. ' +
-      'https:// needs a certificate in listener.name.events.ssl.* or ssl.*. Port 0 means any free port.',
+      'Addresses of the event bus, such as http://localhost:8082 (the default with --dev). https:// ' +
+      'requires a certificate in listener.name.events.ssl.* or ssl.*. Port 0 picks a free port.',
   }),
   'loggerhead.events.mirrors.max': int(100, {
     min: 0,
-    doc: 'Number of mirrors of the key-value store on a broker, from which on it accepts no new one.',
+    doc:
+      'Maximum number of key-value store mirrors per broker. At the limit, the broker rejects new ' +
+      'mirrors.',
   }),
   'loggerhead.events.allowed.origins': list('', {
     pattern: {
@@ -40,19 +48,25 @@ export const settings = {
       allowed:
         'a list of origins such as https://shop.example or http://localhost:5173, in lower case and without a path, or *',
     },
-    doc: 'The web sites whose pages may use the event bus (CORS). Without logins, such a page can read and write all topics. * allows every site.',
+    doc:
+      'Origins whose web pages may use the event bus (CORS), or * for any origin. Without ' +
+      'authentication, such a page can read and write all topics.',
   }),
   'loggerhead.events.push.connections.max': int(2_000, {
     min: 1,
-    doc: 'Maximum number of connections from a broker to sinks. One subscription gets at most half of what the others leave, but always one.',
+    doc:
+      'Maximum number of connections from a broker to webhook sinks. One subscription can take at most ' +
+      'half of what the others leave free, but always gets at least one.',
   }),
   'loggerhead.events.queue.members.max': int(200, {
     min: 1,
-    doc: 'Maximum number of share group members that a broker runs for pull queues: one for each user, group and list of topics.',
+    doc:
+      'Maximum number of share group members that a broker runs for pull queues. Each combination of ' +
+      'user, group and topic list uses one.',
   }),
   'loggerhead.events.streams.max': int(10_000, {
     min: 0,
-    doc: 'Maximum number of streams of Server-Sent Events on this broker. A browser above it tries again.',
+    doc: 'Maximum number of Server-Sent Events streams per broker. Browsers that are turned away retry.',
   }),
   'loggerhead.events.push.allowed.networks': networks(
     'Ranges in which sinks may be, besides the public addresses. --dev and embedded brokers also allow loopback and private ones. ' +
@@ -61,7 +75,9 @@ export const settings = {
   'loggerhead.events.push.retries.max': int(10_000, {
     min: 1,
     max: 100_000,
-    doc: 'Maximum number of events of one subscription that wait for another attempt. New events then stay in their topics.',
+    doc:
+      'Maximum number of events per subscription that are waiting for a retry. At the limit, new events ' +
+      'stay in their topics.',
   }),
   'loggerhead.events.push.subscriptions.max': int(1_000, {
     min: 0,

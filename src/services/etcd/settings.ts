@@ -5,36 +5,40 @@ import { endpoints } from '../endpoints.ts'
 export const settings = {
   'loggerhead.kv.advertised.listeners': endpoints('', {
     doc:
-      'Where clients of etcd reach this broker, if that is not at loggerhead.kv.listeners. ' +
-      'Port 0 means the port on which it listens.',
+      'Addresses of this broker to advertise to etcd clients, if they differ from ' +
+      'loggerhead.kv.listeners. Port 0 stands for the port that the broker listens on.',
   }),
   'loggerhead.kv.connections.memory.bytes': long(201_326_592, {
     min: 8_388_608,
     doc:
-      'Memory for open calls to the key-value store with HTTP/2, for their requests, and for responses that ' +
-      'clients have not read yet. If it is used up, clients wait.',
+      'Memory for open HTTP/2 calls to the key-value store, including their requests and unread ' +
+      'responses. When it is exhausted, clients wait.',
   }),
   'loggerhead.kv.listeners': endpoints('http://localhost:2379', {
     doc:
-      'Where the key-value store listens for clients of etcd. https:// needs a certificate in ' +
-      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port.',
+      'Addresses on which the key-value store serves etcd clients. https:// requires a certificate in ' +
+      'listener.name.kv.ssl.* or ssl.*. Port 0 picks a free port.',
   }),
   'loggerhead.kv.member.changes': boolean(false, {
     internal: true,
-    doc: 'Lets clients of etcd add, promote, update and remove the nodes of the cluster. True in `loggerhead etcd`, which has no topics.',
+    doc:
+      'Allows etcd clients to add, promote, update and remove cluster nodes. Enabled by `loggerhead ' +
+      'etcd`, which has no topics.',
   }),
   'loggerhead.kv.member.names': list('', {
     internal: true,
-    doc: 'Names of the brokers 1, 2, 3 and so on, as clients of etcd see them. The default is broker-1 and so on.',
+    doc:
+      'Member names that etcd clients see for brokers 1, 2, 3 and so on. The defaults are broker-1, ' +
+      'broker-2 and so on.',
   }),
   'loggerhead.kv.member.peer.urls': list('http://localhost:2380', {
     internal: true,
-    doc: 'The peer URLs that a broker without others shows to clients of etcd. It does not listen there.',
+    doc: 'Peer URLs that a standalone broker reports to etcd clients. The broker does not listen on them.',
   }),
   'loggerhead.kv.watch.progress.ms': int(600_000, {
     min: 100,
     internal: true,
-    doc: 'Time after which a quiet watch tells its client how far it is, if the client has asked for that.',
+    doc: 'Interval between progress notifications on an idle watch, if the client requested them.',
   }),
 }
 

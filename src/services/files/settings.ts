@@ -5,7 +5,7 @@ export const settings = {
   'loggerhead.files.listeners': endpoints('', {
     scheme: 'nfs',
     doc:
-      'Where file systems are served over NFSv3, such as nfs://localhost:2049. MOUNT has the same port. ' +
-      'Port 0 means any free port.',
+      'Addresses on which file systems are served over NFSv3, such as nfs://localhost:2049. MOUNT uses ' +
+      'the same port. Port 0 picks a free port.',
   }),
 }

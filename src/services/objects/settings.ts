@@ -6,15 +6,15 @@ export const settings = {
   'loggerhead.s3.listeners': endpoints('', {
     devPort: 9000,
     doc:
-      "Where Amazon's S3 API is served, such as http://localhost:9000, which is the default with --dev. " +
-      'https:// needs a certificate in listener.name.s3.ssl.* or ssl.*. Port 0 means any free port.',
+      'Addresses of the S3 API, such as http://localhost:9000 (the default with --dev). https:// ' +
+      'requires a certificate in listener.name.s3.ssl.* or ssl.*. Port 0 picks a free port.',
   }),
   'loggerhead.s3.access.key.id': string('', {
     doc:
-      'The id of one fixed access key for S3, which has the rights of the user with this name. ' +
-      'MINIO_ROOT_USER sets it too. Empty: only the keys of `loggerhead s3 key`.',
+      'Id of a static S3 access key, which has the permissions of the user with the same name. Also ' +
+      'set by MINIO_ROOT_USER. If empty, only keys created with `loggerhead s3 key` are accepted.',
   }),
   'loggerhead.s3.secret.access.key': password({
-    doc: 'The secret of loggerhead.s3.access.key.id. MINIO_ROOT_PASSWORD sets it too.',
+    doc: 'Secret for loggerhead.s3.access.key.id. Also set by MINIO_ROOT_PASSWORD.',
   }),
 }

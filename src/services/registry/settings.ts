@@ -5,7 +5,9 @@ import { endpoints } from '../endpoints.ts'
 export const settings = {
   'loggerhead.schemas.quota.bytes': long(134_217_728, {
     min: 1,
-    doc: 'Maximum size of all schemas, versions and settings of subjects together. Each broker that serves schemas holds them in memory.',
+    doc:
+      'Maximum total size of all schemas, versions and subject settings. Every broker that serves the ' +
+      'registry keeps them in memory.',
   }),
   'loggerhead.schemas.compatibility': string('BACKWARD', {
     oneOf: [
@@ -18,29 +20,32 @@ export const settings = {
       'FULL_TRANSITIVE',
     ],
     mustAgree: true,
-    doc: 'The compatibility level of subjects for which the registry stores none.',
+    doc: 'Default compatibility level, used for subjects that have no level stored in the registry.',
   }),
   'loggerhead.schemas.listeners': endpoints('http://localhost:8081', {
     inContainer: 'http://:8081',
     doc:
-      'Where the schema registry listens. https:// needs a certificate in listener.name.schemas.ssl.* or ssl.*. ' +
-      'Port 0 means any free port. The image of Loggerhead listens on all addresses (http://:8081).',
+      'Addresses of the schema registry. https:// requires a certificate in ' +
+      'listener.name.schemas.ssl.* or ssl.*. Port 0 picks a free port. The Docker image listens on all ' +
+      'interfaces (http://:8081).',
   }),
   'loggerhead.schemas.schema.max.bytes': int(1_048_576, {
     min: 1,
     max: 4_194_304,
-    doc: 'Maximum size of a schema. Together with those to which it refers, it may be four times as large.',
+    doc: 'Maximum size of a schema. Including the schemas that it references, it may be four times as large.',
   }),
   'loggerhead.schemas.steps.max': long(2_000_000, {
     min: 1,
-    doc: 'Maximum number of steps to parse a schema, to compare two, or to check a payload. A million take up to a second, in another thread.',
+    doc:
+      'Maximum number of steps spent on parsing a schema, comparing two schemas or validating a payload. ' +
+      'A million steps take up to a second, on a separate thread.',
   }),
   'loggerhead.schemas.subjects.max': int(100_000, {
     min: 0,
-    doc: 'Maximum number of subjects, with the soft-deleted ones.',
+    doc: 'Maximum number of subjects, including soft-deleted ones.',
   }),
   'loggerhead.schemas.versions.max': int(10_000, {
     min: 1,
-    doc: 'Maximum number of versions of one subject, with the soft-deleted ones.',
+    doc: 'Maximum number of versions per subject, including soft-deleted ones.',
   }),
 }

@@ -5,7 +5,8 @@ export const settings = {
   'loggerhead.volumes.listeners': endpoints('', {
     scheme: 'nbd',
     doc:
-      'Where volumes are served over NBD, such as nbd://localhost:10809. nbds:// demands STARTTLS, and needs a ' +
-      'certificate in listener.name.volumes.ssl.* or ssl.*. Port 0 means any free port.',
+      'Addresses on which volumes are served over NBD, such as nbd://localhost:10809. nbds:// enforces ' +
+      'STARTTLS and requires a certificate in listener.name.volumes.ssl.* or ssl.*. Port 0 picks a ' +
+      'free port.',
   }),
 }

@@ -52,8 +52,8 @@ test.each<[string, object]>([
   ['has more than 25 names', withAcme('names', manyNames)],
   ['set both loggerhead.acme.eab.key.id and', withAcme('eab.key.id', 'id')],
   ['set both loggerhead.acme.eab.key.id and', withAcme('eab.hmac.key', 'a2V5')],
-  ['a URL that begins with https://', withAcme('directory.url', 'http://acme.example')],
-  ['a URL that begins with https://', withAcme('directory.url', 'https://acme.example:port/directory')],
+  ['an https:// URL', withAcme('directory.url', 'http://acme.example')],
+  ['an https:// URL', withAcme('directory.url', 'https://acme.example:port/directory')],
 ])('a broker does not start, and says: %s', (text, settings) => {
   expect(() => loadConfig({ overrides: { ...settings } })).toThrow(
     expect.objectContaining({ name: 'ConfigError', problems: [expect.stringContaining(text)] }),

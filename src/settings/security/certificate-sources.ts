@@ -55,7 +55,8 @@ export function certificateProblems(settings: StartupSettings): string[] {
   const ofLinks = quorum && settings.given.get(namesFor(quorum.listener.name, SOURCE)[0]!)
   if (ofLinks?.text === 'acme')
     return [
-      `${ofLinks.name}=acme (${ofLinks.origin}): anybody can get a certificate from a public authority, so it cannot protect the links between brokers: use cluster or file`,
+      `${ofLinks.name}=acme (${ofLinks.origin}): anyone can get a certificate from a public CA, so it ` +
+        'cannot protect connections between brokers: use cluster or file',
     ]
   const value = settings.value.bind(settings)
   const secret = value('loggerhead.cluster.secret')
@@ -66,16 +67,17 @@ export function certificateProblems(settings: StartupSettings): string[] {
     ...needs(
       'cluster',
       links === 'cluster' && !secret,
-      'the links need loggerhead.cluster.secret: set the same long random text on every node',
+      'connections between brokers require loggerhead.cluster.secret: set the same long random value ' +
+        'on every node',
     ),
     ...needs(
       'cluster',
       links !== 'cluster' && !secret && !value(PASSPHRASE),
-      `the authority's key is stored encrypted: set ${PASSPHRASE} to a long random text`,
+      `the CA's key is stored encrypted: set ${PASSPHRASE} to a long random value`,
     ),
     ...acme(
       !value(PASSPHRASE),
-      `private keys are stored encrypted: set ${PASSPHRASE} to the same long random text on every node`,
+      `private keys are stored encrypted: set ${PASSPHRASE} to the same long random value on every node`,
     ),
     ...acme(
       !value('loggerhead.acme.terms.accepted'),
@@ -83,11 +85,11 @@ export function certificateProblems(settings: StartupSettings): string[] {
     ),
     ...acme(
       usesDns && !value('loggerhead.acme.dns.command'),
-      'the challenge dns-01 needs loggerhead.acme.dns.command',
+      'the dns-01 challenge requires loggerhead.acme.dns.command',
     ),
     ...acme(
       !usesDns && names.some(name => name.startsWith('*')),
-      'a wildcard in loggerhead.acme.names needs loggerhead.acme.challenge=dns-01',
+      'a wildcard in loggerhead.acme.names requires loggerhead.acme.challenge=dns-01',
     ),
     ...acme(
       names.length > ACME_NAMES_MAX,

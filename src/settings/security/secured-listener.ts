@@ -19,7 +19,7 @@ export function findSecuredListener(sources: ConfigSources): { name: string; tex
     const protocol = protocols.get(name) ?? name
     if (!/^(?:SASL_|SSL$)/.test(protocol)) continue
     const setting = given.get('listeners') ?? given.get(PROTOCOL_MAP)!
-    return { name, text: `${setting.name} (${setting.origin}) asks for ${protocol}` }
+    return { name, text: `${setting.name} (${setting.origin}) specifies ${protocol}` }
   }
   return undefined
 }

@@ -10,7 +10,7 @@ import { allListenersOf } from '../quorum.ts'
 import type { StartupSettings } from '../startup-settings.ts'
 import { usesSource } from './certificate-sources.ts'
 
-const USE_SASL = 'give a listener the protocol SASL_PLAINTEXT or SASL_SSL'
+const USE_SASL = 'use SASL_PLAINTEXT or SASL_SSL on a listener'
 
 /** Returns a message if the settings have users, but nothing asks for a login. The broker must not start. */
 export function validateUsersHaveLogin(settings: StartupSettings): string | undefined {
@@ -18,8 +18,11 @@ export function validateUsersHaveLogin(settings: StartupSettings): string | unde
   // Access rules make the ports for metrics and keys ask for passwords.
   if (hasRules(settings) && !settings.value('allow.everyone.if.no.acl.found')) return undefined
   const { origin } = settings.given.get('loggerhead.users')!
-  const example = `listeners=SASL_PLAINTEXT://localhost:9092${origin.startsWith('create') ? ', or use the option users (--user of loggerhead run)' : ''}`
-  return `loggerhead.users (${origin}): no listener asks for a login, so everyone could connect without one; ${USE_SASL}, as in ${example}`
+  const example = `listeners=SASL_PLAINTEXT://localhost:9092${origin.startsWith('create') ? ', or use the users option (--user with loggerhead run)' : ''}`
+  return (
+    `loggerhead.users (${origin}): no listener requires authentication, so anyone could connect without ` +
+    `a password; ${USE_SASL}, as in ${example}`
+  )
 }
 
 /** Returns a message if the S3 API is served with half of its fixed key. The broker must not start. */
@@ -28,7 +31,10 @@ export function validateS3Key(given: StartupSettings['given']): string[] {
   const [half, other] = names.flatMap(name => (given.get(name)?.text ? given.get(name)! : []))
   if (!half || other || !given.get('loggerhead.s3.listeners')?.text) return []
   const missing = names.find(name => name !== half.name)
-  return [`${half.name} (${half.origin}): a key has an id and a secret; set ${missing} too, or neither`]
+  return [
+    `${half.name} (${half.origin}): an access key consists of an id and a secret; set ${missing} too, or ` +
+      'neither',
+  ]
 }
 
 /** Returns a warning for each kind of protection that the settings prepare, but do not turn on. */
@@ -36,7 +42,7 @@ export function unusedSecurityWarnings(settings: StartupSettings): string[] {
   const all = allListenersOf(settings)
   const warn = (isIdle: boolean, isMeant: (name: string) => boolean, text: string): string[] => {
     const names = isIdle ? changedSettings(settings, isMeant) : []
-    return names.length === 0 ? [] : [`${names.join(', ')}: without effect, because ${text}`]
+    return names.length === 0 ? [] : [`${names.join(', ')}: no effect, because ${text}`]
   }
   const meant = (pattern: RegExp) => (name: string) =>
     pattern.test(findMeantSetting(name, settings.table)?.name ?? '')
@@ -44,36 +50,36 @@ export function unusedSecurityWarnings(settings: StartupSettings): string[] {
     ...warn(
       !all.some(hasSasl),
       meant(/^sasl\.(enabled\.mechanisms|jaas\.config|oauthbearer\.jwks\.endpoint\.url)$/),
-      `no listener asks for a login; ${USE_SASL}`,
+      `no listener requires authentication; ${USE_SASL}`,
     ),
     ...warn(
       !all.some(hasTls) && !hasPortWithTls(settings),
       meant(
         /^ssl\.(keystore\.(location|key)|truststore\.(location|certificates)|client\.auth)$|^loggerhead\.certificates\.source$/,
       ),
-      'no listener has TLS; give a listener the protocol SSL or SASL_SSL',
+      'no listener uses TLS; use SSL or SASL_SSL on a listener',
     ),
     ...warn(
       !usesSource(settings, 'acme'),
       name => name.startsWith('loggerhead.acme.'),
-      'no listener has loggerhead.certificates.source=acme',
+      'no listener uses loggerhead.certificates.source=acme',
     ),
     ...warn(
       ignoresClientAuth(settings),
       name => name === 'ssl.client.auth',
-      'a listener with SASL_SSL asks for certificates only with listener.name.NAME.ssl.client.auth',
+      'a SASL_SSL listener requests client certificates only with listener.name.NAME.ssl.client.auth',
     ),
     ...warn(
       !hasRules(settings),
       name => name === 'super.users' || name === 'allow.everyone.if.no.acl.found',
-      'every client may do everything until authorizer.class.name is set',
+      'ACLs are not enforced until authorizer.class.name is set',
     ),
     ...warn(
       true,
       name =>
         meant(/^(ssl|sasl)\.|^loggerhead\.certificates\.source$/)(name) &&
         isForUnknownListener(name, settings),
-      'listeners has no such name',
+      'listeners does not define that name',
     ),
   ]
 }

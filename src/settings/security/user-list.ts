@@ -22,7 +22,7 @@ export function userListProblems(given: { text: string; origin: string } | undef
   const problem = (text: string) => [`loggerhead.users (${given.origin}): ${text}`]
   const names = namesIn(given.text)
   if (names.length > USERS_MAX)
-    return problem(`has ${names.length} users, but a cluster can have at most ${USERS_MAX}; remove some`)
+    return problem(`lists ${names.length} users, but a cluster can have at most ${USERS_MAX}; remove some`)
   const numbers = new Map<string, number>()
   for (const [index, name] of names.entries()) {
     const number = index + 1
@@ -63,8 +63,10 @@ function entriesOfJson(text: string): unknown[][] {
 
 export const usersSetting: Setting<string | null> = {
   ...password({
-    doc: 'Users to create when the cluster starts for the first time. Only in JSON can a password have commas. A listener must ask for logins.',
+    doc:
+      'Users to create when the cluster first starts. Use the JSON form for passwords that contain ' +
+      'commas. At least one listener must require authentication.',
   }),
-  allowed: 'a list of NAME:PASSWORD, separated by commas, or a JSON object with the password of each name',
+  allowed: 'a comma-separated list of NAME:PASSWORD, or a JSON object that maps names to passwords',
   parse: text => (parseUsers(text) ? { value: text, text } : undefined),
 }

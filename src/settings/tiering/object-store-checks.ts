@@ -19,13 +19,13 @@ export function objectStoreProblems(settings: StartupSettings): string[] {
   const problems: string[] = []
   const refuse = (name: string, why: string) => problems.push(`${named(settings, name)}: ${why}`)
   if (settings.value(ENABLE) && !url)
-    refuse(ENABLE, `needs ${STORE}, as in s3://BUCKET/PREFIX or file:///FOLDER`)
+    refuse(ENABLE, `requires ${STORE}, as in s3://BUCKET/PREFIX or file:///DIRECTORY`)
   if (url && !parseObjectStoreUrl(url)) refuse(STORE, `must be ${OBJECT_STORE_URL_FORMS}`)
   if (endpoint && !(/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint)))
     refuse(ENDPOINT, 'must be http://HOST:PORT or https://HOST:PORT, without credentials or a query')
   const [id, secret] = KEYS.map(name => ([name, `${name}.file`] as const).find(one => settings.value(one)))
-  if (id && !secret) refuse(id, `needs ${KEYS[1]}`)
-  if (secret && !id) refuse(secret, `needs ${KEYS[0]}`)
+  if (id && !secret) refuse(id, `requires ${KEYS[1]}`)
+  if (secret && !id) refuse(secret, `requires ${KEYS[0]}`)
   return problems
 }
 
@@ -38,22 +38,27 @@ export function validateObjectStorePath(
   const slashed = (path: string) => `${absolute(path).replaceAll('\\', '/').replace(/\/$/, '')}/`
   const outer = folder && settings.logDirs.find(path => slashed(folder).startsWith(slashed(path)))
   if (!outer) return undefined
-  return `${named(settings, STORE)}: ${folder} is inside the log directory ${outer}, and would be lost with it; name a folder on another disk`
+  return (
+    `${named(settings, STORE)}: ${folder} is inside the data directory ${outer} and would be lost with ` +
+    'it; choose a directory on another disk'
+  )
 }
 
 /** Returns what the broker should warn about when it starts. */
 export function objectStoreWarnings(settings: StartupSettings): string[] {
   const { quorum } = settings
   if (!settings.value(STORE)) return []
-  if (!settings.value(ENABLE)) return [`${named(settings, STORE)}: without effect until ${ENABLE} is true`]
+  if (!settings.value(ENABLE)) return [`${named(settings, STORE)}: no effect until ${ENABLE} is true`]
   const folder = folderOf(settings)
   if (folder && quorum && !areAllLocal(quorum))
     return [
-      `${named(settings, STORE)}: ${folder} must be one shared file system on all brokers, or a new leader cannot read what the old one has stored; on separate disks, use s3://`,
+      `${named(settings, STORE)}: ${folder} must be on a file system that all brokers share, or a new ` +
+        'leader cannot read what the previous one stored; with separate disks, use s3://',
     ]
   if (folder || !isOwn(settings, settings.value(ENDPOINT))) return []
   return [
-    `${named(settings, ENDPOINT)} is a port of this broker, so tiered storage would free no disk and survive no loss: name a store on other machines`,
+    `${named(settings, ENDPOINT)} points to this broker, so tiered storage would neither free disk ` +
+      'space nor protect against disk loss: use an object store on other machines',
   ]
 }
 

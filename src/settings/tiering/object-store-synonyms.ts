@@ -47,7 +47,8 @@ export function withObjectStoreSynonyms(
   const encryption = take('encryption.enabled')
   if (encryption?.raw.toLowerCase() === 'true')
     problems.push(
-      `${encryption.origin}: the broker does not encrypt objects; let the bucket do that, and remove the setting`,
+      `${encryption.origin}: the broker does not encrypt objects; enable encryption on the bucket ` +
+        'instead, and remove the setting',
     )
   return [...ours, ...all.filter(({ name }) => !taken.has(name))]
 }

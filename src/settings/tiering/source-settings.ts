@@ -19,7 +19,7 @@ import { long, string } from '../setting.ts'
 const topicUrl = string(null, {
   pattern: {
     test: /^(s3|file):\/\/.+\/topics\/[\w.-]+-[\w-]{22}$/,
-    allowed: 'the URL of a store, followed by /topics/NAME-ID',
+    allowed: 'the URL of a remote store, followed by /topics/NAME-ID',
   },
 })
 
@@ -44,11 +44,11 @@ export function validateSourceSettings(
   const names = [...wanted.keys()].filter(isSourceSetting)
   const changed = present && names.find(name => present.get(name) !== wanted.get(name))
   if (changed) return `${changed} can be set only when a topic is created, and cannot change`
-  if (wanted.has(MOUNT_SOURCE) && names.length > 1) return `${names.join(' and ')} exclude each other`
+  if (wanted.has(MOUNT_SOURCE) && names.length > 1) return `${names.join(' and ')} are mutually exclusive`
   // The message leaves out the URL, which may have a password.
   const invalid = names.find(name => name !== RESTORE_NEXT_OFFSET && !parseObjectStoreUrl(wanted.get(name)!))
   if (invalid) return `${invalid} must be a URL without credentials or a query`
   return wanted.has(MOUNT_SOURCE) && !isTiered(wanted)
-    ? `${MOUNT_SOURCE} needs remote.storage.enable=true`
+    ? `${MOUNT_SOURCE} requires remote.storage.enable=true`
     : undefined
 }

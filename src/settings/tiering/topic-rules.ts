@@ -37,9 +37,12 @@ export function requireTierRules({ name, present, wanted }: TopicChange, setting
     return
   }
   if (!isSystemOn(settings))
-    refuse(`remote.storage.enable=true: tiered storage is off. Start all brokers with ${SYSTEM}=true`)
+    refuse(`remote.storage.enable=true: tiered storage is disabled. Start all brokers with ${SYSTEM}=true`)
   if (isSystemTopic(name))
-    refuse(`remote.storage.enable=true: ${name} is internal, and brokers must read it without the store`)
+    refuse(
+      `remote.storage.enable=true: ${name} is an internal topic, which brokers must be able to read ` +
+        'without the remote store',
+    )
   for (const unit of UNITS) refuse(validateLocalRetention(after, unit) ?? validateCopyLag(after, unit))
   if (after('remote.log.copy.disable')) refuse(validateReadOnly(after))
 }
@@ -63,13 +66,19 @@ function validateLocalRetention(read: TopicSettingsReader, unit: Unit, prefix = 
   const [local, total] = [read(`local.retention.${unit}`), read(`retention.${unit}`)]
   if (total <= UNLIMITED || (local !== UNLIMITED && local <= total)) return undefined
   const invalid = `Invalid value ${local} for configuration ${prefix}local.retention.${unit}`
-  return `${invalid}: the disks cannot keep more than the whole topic, and ${prefix}retention.${unit} is ${total}. Choose at most that, or -2 for the same`
+  return (
+    `${invalid}: local retention cannot exceed total retention, and ${prefix}retention.${unit} is ` +
+    `${total}. Choose at most that, or -2 to use the same value`
+  )
 }
 
 function validateCopyLag(read: TopicSettingsReader, unit: Unit): string | undefined {
   const [lag, local] = [read(`remote.copy.lag.${unit}`), localRetention(read, unit)]
   if (local <= UNLIMITED || lag <= local) return undefined
-  return `Invalid value ${lag} for configuration remote.copy.lag.${unit}: records must be uploaded before they leave the disks. Choose at most local.retention.${unit}, which is ${local}`
+  return (
+    `Invalid value ${lag} for configuration remote.copy.lag.${unit}: records must be uploaded before ` +
+    `they are deleted locally. Choose at most local.retention.${unit}, which is ${local}`
+  )
 }
 
 function localRetention(read: TopicSettingsReader, unit: Unit): number {
@@ -79,11 +88,15 @@ function localRetention(read: TopicSettingsReader, unit: Unit): number {
 
 function validateReadOnly(read: TopicSettingsReader): string | undefined {
   if (isCompacted(read))
-    return 'remote.log.copy.disable=true: a tiered topic is compacted only in the store, so its disks would fill up. Leave the uploads on, or set cleanup.policy=delete'
+    return (
+      'remote.log.copy.disable=true: a tiered topic is compacted only in the remote store, so the local ' +
+      'disks would fill up. Keep uploads enabled, or set cleanup.policy=delete'
+    )
   const unit = UNITS.find(unit => localRetention(read, unit) !== read(`retention.${unit}`))
   return (
     unit &&
-    `remote.log.copy.disable=true: new records stay on the disks, so local.retention.${unit} must be -2, or the same as retention.${unit}`
+    `remote.log.copy.disable=true: new records stay on local disks, so local.retention.${unit} must be ` +
+      `-2 or equal to retention.${unit}`
   )
 }
 
@@ -93,9 +106,17 @@ function validateReadOnly(read: TopicSettingsReader): string | undefined {
  */
 function validateSwitchOff(before: TopicSettingsReader, after: TopicSettingsReader): string | undefined {
   if (isCompacted(before) || isCompacted(after))
-    return 'remote.storage.enable must stay true: the topic is compacted, and would lose the keys that are only in the store. Copy it to a new topic. To give up these keys, first set cleanup.policy=delete'
+    return (
+      'remote.storage.enable must stay true: the topic is compacted and would lose the keys that exist ' +
+      'only in the remote store. Copy it to a new topic instead. To discard these keys, first set ' +
+      'cleanup.policy=delete'
+    )
   if (after('remote.log.delete.on.disable')) return undefined
-  return 'remote.storage.enable=false deletes the records that are only in the store. To confirm that, also set remote.log.delete.on.disable=true. To keep them and only stop the uploads, set remote.storage.enable=true and remote.log.copy.disable=true'
+  return (
+    'remote.storage.enable=false deletes the records that exist only in the remote store. To confirm, ' +
+    'also set remote.log.delete.on.disable=true. To keep them and only stop uploading, set ' +
+    'remote.storage.enable=true and remote.log.copy.disable=true'
+  )
 }
 
 function refuse(problem: string | undefined): void {
