@@ -97,7 +97,7 @@ test('hosts count for the warnings, and not brokers', () => {
       new Map([...hosts].map((host, at) => [at + 1, host])),
     ).join()
   expect(warn('__consumer_offsets', [1], 'aaaa')).toBe('')
-  expect(warn('__share_group_state', [1], 'abc')).toContain('a lost disk takes some share group state')
+  expect(warn('__share_group_state', [1], 'abc')).toContain('a lost disk takes some states of share groups')
   expect(warn('__push_state', [1], 'abc')).toContain('a lost disk takes some subscriptions')
   expect(warn('__consumer_offsets', [1], 'aabb')).toMatch(/has one replica/)
   expect(warn('orders', [1, 2, 3], 'aabb')).toBe('')

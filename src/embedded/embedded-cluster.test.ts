@@ -205,7 +205,7 @@ describe('a cluster', () => {
 
   test('does not replace a listener with a login by one without', async () => {
     await expect(createCluster({ config: { listeners: 'SASL_PLAINTEXT://:9092' } })).rejects.toThrow(
-      'asks for SASL_PLAINTEXT, but a cluster chooses its listeners itself',
+      'specifies SASL_PLAINTEXT, but a cluster chooses its listeners itself',
     )
     const config = { listeners: 'SSL://:9092,SASL_SSL://:9093' }
     await expect(createCluster({ tls: true, config })).rejects.toThrow('chooses its listeners itself')

@@ -127,7 +127,7 @@ test('the setting allows exactly the releases of the table', () => {
 test.for(['2.7', '3.10', '5.0', '3', '3.6.x', 'latest', ''])(
   '"%s" is refused with the choices',
   async text => {
-    const choices = 'must be a release of Apache Kafka: 2.8, 3.0 to 3.9, or 4.0 to 4.4'
+    const choices = 'must be an Apache Kafka release: 2.8, 3.0 to 3.9, or 4.0 to 4.4'
     const message = `kafkaVersion is "${text}", but ${choices}`
     await expect(createBroker({ kafkaVersion: text })).rejects.toThrow(message)
     await expect(createCluster({ kafkaVersion: text })).rejects.toThrow(message)

@@ -114,7 +114,7 @@ test.each(['kv.example.com:2379', 'http://kv.example.com'])(
   'the name %s could never match, and is refused',
   name => {
     expect(() => loadConfig({ overrides: { 'loggerhead.http.allowed.hosts': name } })).toThrow(
-      'without scheme and port',
+      'without scheme or port',
     )
   },
 )

@@ -64,7 +64,7 @@ test.each(['ftp://localhost:2379', 'localhost:2379', 'http://localhost:2379/v3',
   text => {
     expect(() =>
       loadConfig({ table: allSettings(), overrides: { 'loggerhead.kv.listeners': text } }),
-    ).toThrow('must be a list of addresses such as http://localhost:2379')
+    ).toThrow('must be a comma-separated list of addresses such as http://localhost:2379')
   },
 )
 
@@ -80,5 +80,5 @@ test.each([
   const read = () =>
     portOf({ ...etcd.port, setting }, loadConfig({ table: allSettings(), overrides: { [setting]: url } }))
   if (port) expect(read().endpoints).toMatchObject([{ port }])
-  else expect(read).toThrow('a list of addresses such as')
+  else expect(read).toThrow('a comma-separated list of addresses such as')
 })

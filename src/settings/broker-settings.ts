@@ -262,7 +262,7 @@ export const kafkaSettings = {
   }),
   'log.retention.check.interval.ms': long(300_000, {
     min: 1,
-    doc: 'Interval between checks for segments that retention allows to delete.',
+    doc: 'Interval between checks for segments that are past their retention.',
   }),
   'log.retention.hours': int(168, {
     min: 1,

@@ -61,15 +61,12 @@ test.each([
     { 'listener.name.a.max.connections': 'x' },
     'Invalid value x for configuration listener.name.a.max.connections',
   ],
-  [{ listeners: 'PLAINTEXT://:1' }, 'listeners is bound at the start'],
-  [{ 'listener.name.a.plain.sasl.jaas.config': 'x' }, 'sasl.jaas.config is read at the start'],
+  [{ listeners: 'PLAINTEXT://:1' }, 'listeners cannot be changed at runtime'],
+  [{ 'listener.name.a.plain.sasl.jaas.config': 'x' }, 'sasl.jaas.config is read only at startup'],
   [{ 'num.io.threads': '17' }, 'value should not be greater than double the current value 8'],
   [{ 'num.io.threads': '3' }, 'num.io.threads=3, value should be at least half the current value 8'],
   [{ 'max.connections.per.ip': '0' }, 'max.connections.per.ip can be set to zero only if'],
-  [
-    { 'log.cleaner.max.compaction.lag.ms': '5', 'log.cleaner.min.compaction.lag.ms': '6' },
-    'must not be above',
-  ],
+  [{ 'log.cleaner.max.compaction.lag.ms': '5', 'log.cleaner.min.compaction.lag.ms': '6' }, 'must not exceed'],
 ])('refuses the broker settings %o', (values, message) => {
   expect(() => check(values as Record<string, string>)).toThrow(
     expect.objectContaining({ code: 42, message: expect.stringContaining(message) }),

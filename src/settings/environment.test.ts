@@ -150,7 +150,7 @@ test('flags take precedence over derived listeners', () => {
 
 test('a problem with a derived listener names the variable it comes from', () => {
   expect(() => load({ KAFKA_ADVERTISED_LISTENERS: 'INTERNAL://kafka:9093' })).toThrow(
-    'listeners (KAFKA_ADVERTISED_LISTENERS) has INTERNAL://:9093, a name without a protocol',
+    'listeners (KAFKA_ADVERTISED_LISTENERS) contains INTERNAL://:9093, whose name has no security protocol',
   )
 })
 
@@ -273,7 +273,7 @@ describe('the listener for controllers, beside one that requires a login', () =>
       'the node joins a cluster',
       { ...unmarked, KAFKA_NODE_ID: '4', KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093' },
     ],
-    ['a broker has a name without a protocol', { ...misspelt, KAFKA_PROCESS_ROLES: 'broker' }],
+    ['a broker has whose name has no security protocol', { ...misspelt, KAFKA_PROCESS_ROLES: 'broker' }],
     [
       'only one of two names is misspelt',
       {
@@ -406,7 +406,7 @@ describe('a cluster that cannot form', () => {
   test('because a voter listens on another port gets a warning with both ports', () => {
     const moved = { ...member, KAFKA_LISTENERS: 'PLAINTEXT://:9092,CONTROLLER://:9095' }
     expect(warningsOf(moved)).toContain(
-      'lists this node as a:9093, but its listener CONTROLLER has port 9095',
+      'lists this node as a:9093, but its listener CONTROLLER uses port 9095',
     )
     const forwarded = { ...moved, KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://a:9092,CONTROLLER://a:9093' }
     for (const env of [member, forwarded]) expect(warningsOf(env)).not.toContain('lists this node')

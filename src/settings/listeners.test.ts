@@ -111,7 +111,7 @@ test('logs that a listener is open to other machines', () => {
 test.each([
   ['PLAINTEXT//localhost:9092', 'must be NAME://HOST:PORT'],
   ['PLAINTEXT://localhost', 'must be NAME://HOST:PORT'],
-  ['PLAINTEXT://localhost:70000', 'a port is at most 65535'],
+  ['PLAINTEXT://localhost:70000', 'the port must not exceed 65535'],
   ['PLAINTEXT://::1:9092', 'must be NAME://HOST:PORT'],
   ['MINE://:9093', 'add MINE:PLAINTEXT to listener.security.protocol.map'],
 ])('refuses the listener %s', (listener, problem) => {
@@ -119,7 +119,7 @@ test.each([
 })
 
 test('refuses two listeners with the same name or port', () => {
-  expect(() => parse(['PLAINTEXT://:1', 'PLAINTEXT://:2'])).toThrow('two listeners with the name PLAINTEXT')
+  expect(() => parse(['PLAINTEXT://:1', 'PLAINTEXT://:2'])).toThrow('two listeners named PLAINTEXT')
   expect(() => parse(['PLAINTEXT://:1', 'SSL://:1'])).toThrow('port 1 twice')
 })
 
@@ -131,7 +131,7 @@ test('refuses settings without a listener for clients', () => {
 
 test.each([
   ['PLAINTEXT://0.0.0.0:9092', 'clients cannot connect to that address'],
-  ['OTHER://kafka:9092', 'no listener of that name'],
+  ['OTHER://kafka:9092', 'does not define that name'],
 ])('refuses to advertise %s', (advertised, problem) => {
   expect(() => parse(['PLAINTEXT://:9092'], { advertised: [advertised] })).toThrow(problem)
 })

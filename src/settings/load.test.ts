@@ -145,7 +145,7 @@ test('warns of an advertised local port without a listener', () => {
   const advertised = { KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:19092' }
   expect(warningsOf(advertised)).toEqual([
     'advertised.listeners (KAFKA_ADVERTISED_LISTENERS) sends clients to localhost:19092, where the broker does not listen: ' +
-      'set listeners=PLAINTEXT://localhost:19092, unless something else forwards that port',
+      'set listeners=PLAINTEXT://localhost:19092, unless that port is forwarded',
   ])
   expect(warningsOf({ ...advertised, KAFKA_LISTENERS: 'PLAINTEXT://:19092' })).toEqual([])
   expect(warningsOf({ ...advertised, KAFKA_LISTENERS: 'PLAINTEXT://:0' }), 'any port').toEqual([])
@@ -340,12 +340,12 @@ test('warns if only the listener with which Kafka replicates records is encrypte
         ...env,
       },
     })
-    return config.notices.filter(({ text }) => text.includes('demands encryption')).map(({ text }) => text)
+    return config.notices.filter(({ text }) => text.includes('specifies encryption')).map(({ text }) => text)
   }
   const inside = { KAFKA_INTER_BROKER_LISTENER_NAME: 'INSIDE' }
   expect(warningsOf(inside)).toEqual([
-    'inter.broker.listener.name=INSIDE (KAFKA_INTER_BROKER_LISTENER_NAME) demands encryption, but the brokers send each other all records on the listener CONTROLLER, which has none: ' +
-      'set CONTROLLER:SSL in listener.security.protocol.map, as docs/guides/cluster.md shows',
+    'inter.broker.listener.name=INSIDE (KAFKA_INTER_BROKER_LISTENER_NAME) specifies encryption, but brokers replicate all records over the listener CONTROLLER, which is not encrypted: ' +
+      'set CONTROLLER:SSL in listener.security.protocol.map (see docs/guides/cluster.md)',
   ])
   expect(warningsOf({ KAFKA_SECURITY_INTER_BROKER_PROTOCOL: 'SASL_SSL' })).toEqual([
     expect.stringContaining('security.inter.broker.protocol=SASL_SSL'),

@@ -18,7 +18,9 @@ test.each(['GSSAPI,PLAIN', ''])('refuses a listener with the mechanisms "%s"', m
 
 test('warns if passwords can be read in the network, with the settings and a remedy', () => {
   const warningFor = (mechanisms: string, host: string) =>
-    load(mechanisms, host).notices.find(({ text }) => text.includes('read the passwords'))?.text
+    load(mechanisms, host).notices.find(({ text }) =>
+      text.includes('passwords are sent over the network unencrypted'),
+    )?.text
   expect(warningFor('PLAIN', '0.0.0.0')).toMatch(
     /^listeners=LOGIN:\/\/0\.0\.0\.0:9092 with sasl\.enabled\.mechanisms=PLAIN: .* use the protocol SASL_SSL/,
   )
@@ -44,8 +46,10 @@ describe('in a container', () => {
     const config = load('GSSAPI,OAUTHBEARER,SCRAM-SHA-256', forKafka)
     expect(offeredMechanisms('LOGIN', config)).toEqual(['SCRAM-SHA-256'])
     expect(config.notices.filter(({ level }) => level === 'warn').map(({ text }) => text)).toEqual([
-      expect.stringMatching(/refuses logins with GSSAPI .* Use one of/),
-      expect.stringMatching(/refuses logins with OAUTHBEARER .*LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE=true/),
+      expect.stringMatching(/rejects authentication with GSSAPI .* Use one of/),
+      expect.stringMatching(
+        /rejects authentication with OAUTHBEARER .*LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE=true/,
+      ),
     ])
     const unsigned = load('OAUTHBEARER', { ...forKafka, LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE: 'true' })
     expect(offeredMechanisms('LOGIN', unsigned)).toEqual(['OAUTHBEARER'])

@@ -99,7 +99,7 @@ describe('the start is refused', () => {
       'controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS) contains b:9093: must be ID@HOST:PORT, such as 1@kafka-1:9093',
     ],
     ['a port that does not exist', voters('1@a:0,2@b:9093'), 'contains 1@a:0: must be ID@HOST:PORT'],
-    ['an id above 2^31−1', voters('1@a:9093,2147483648@b:9093'), 'has 2147483648@b:9093: must be'],
+    ['an id above 2^31−1', voters('1@a:9093,2147483648@b:9093'), 'contains 2147483648@b:9093: must be'],
     [
       'a bootstrap server with an id',
       { ...voters(''), KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: '1@a:9093,2@b:9093' },
@@ -114,7 +114,7 @@ describe('the start is refused', () => {
     [
       'a listener for clients on a dedicated controller',
       { KAFKA_PROCESS_ROLES: 'controller' },
-      'has PLAINTEXT://:19092, but a node that is only a controller serves no clients',
+      'contains PLAINTEXT://:19092, but a controller-only node does not serve clients',
     ],
     [
       'no id',
@@ -124,7 +124,7 @@ describe('the start is refused', () => {
     [
       'a voter that is only a broker',
       { KAFKA_PROCESS_ROLES: 'broker' },
-      'process.roles (KAFKA_PROCESS_ROLES) is broker, but controller.quorum.voters lists this node: add the role controller',
+      'process.roles (KAFKA_PROCESS_ROLES) is broker, but controller.quorum.voters lists this node: add the controller role',
     ],
     [
       'no name of the controller listener',
@@ -150,7 +150,7 @@ describe('the start is refused', () => {
         KAFKA_CONTROLLER_QUORUM_VOTERS: '1@localhost:1,2@localhost:2,3@localhost:3',
         LOGGERHEAD_CLUSTER_SECRET: undefined,
       },
-      'has CONTROLLER:SASL_PLAINTEXT, but the nodes log in to each other with a shared secret, not as users: set loggerhead.cluster.secret',
+      'contains CONTROLLER:SASL_PLAINTEXT, but nodes authenticate to each other with a shared secret, not as users: set loggerhead.cluster.secret',
     ],
   ]
 
@@ -169,7 +169,7 @@ describe('the secret', () => {
     const local = { ...none, KAFKA_CONTROLLER_QUORUM_VOTERS: '1@localhost:9093,2@127.0.0.1:2,3@[::1]:3' }
     expect(warningsOf(node(1, local))).toEqual([])
     const rules = { KAFKA_AUTHORIZER_CLASS_NAME: 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
-    expect(warningsOf(node(1, { ...local, ...rules }))).toEqual([expect.stringContaining('around the ACLs')])
+    expect(warningsOf(node(1, { ...local, ...rules }))).toEqual([expect.stringContaining('bypass the ACLs')])
   })
 
   test('a node with TLS needs none, and warns while it accepts nodes without TLS', () => {
@@ -205,8 +205,8 @@ describe('replication', () => {
     }
     expect(warningsOf(node(1, env))).toEqual([
       'offsets.topic.replication.factor=1 (KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR): losing one disk loses some consumer groups; set it to 3, and if __consumer_offsets already exists, run `loggerhead cluster balance --replicas 3 --topic __consumer_offsets`',
-      expect.stringMatching(/^transaction.state.log.replication.factor=1 .* transactional ids /),
-      expect.stringMatching(/^share.coordinator.* share group state .* --topic __share_group_state`$/),
+      expect.stringMatching(/^transaction.state.log.replication.factor=1 .* transactional ids;/),
+      expect.stringMatching(/^share.coordinator.* share group state; .* --topic __share_group_state`$/),
     ])
     expect(warningsOf(env), 'a single broker has no choice').toEqual([])
   })
@@ -217,7 +217,7 @@ describe('replication', () => {
     'KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR',
   ])('warns that %s=2 is less available than 1', variable => {
     expect(warningsOf(node(1, { [variable]: '2' }))).toEqual([
-      expect.stringContaining(`=2 (${variable}): a partition with two replicas needs both`),
+      expect.stringContaining(`=2 (${variable}): a partition with two replicas requires both`),
     ])
   })
 
@@ -228,7 +228,7 @@ describe('replication', () => {
 
   test('warns that two nodes are less available than one', () => {
     expect(warningsOf(node(1, { KAFKA_CONTROLLER_QUORUM_VOTERS: '1@a:9093,2@b:9093' }))).toEqual([
-      expect.stringMatching(/^controller.quorum.voters .* has two nodes, .*: add a third node$/),
+      expect.stringMatching(/^controller.quorum.voters .* lists two nodes\. .*: add a third node$/),
     ])
   })
 

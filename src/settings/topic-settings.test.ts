@@ -138,7 +138,7 @@ test.each([
     'NaN',
     'Invalid value NaN for configuration min.cleanable.dirty.ratio: must be a number from 0 to 1',
   ],
-  ['leader.replication.throttled.replicas', 'x', 'must be * or a list of PARTITION:BROKER'],
+  ['leader.replication.throttled.replicas', 'x', 'must be * or a comma-separated list of PARTITION:BROKER'],
 ])('refuses %s=%s with INVALID_CONFIG', (name, value, message) => {
   expect(() => parse(name, value)).toThrow(
     expect.objectContaining({ code: 40, message: expect.stringContaining(message) }),

@@ -54,5 +54,5 @@ test('a broker does not start with its store inside its data folder', async () =
     'remote.log.storage.system.enable': true,
     'loggerhead.remote.url': `${pathToFileURL(dataDir)}/history`,
   }
-  await expect(createBroker({ dataDir, config })).rejects.toThrow('inside the log directory')
+  await expect(createBroker({ dataDir, config })).rejects.toThrow('inside the data directory')
 })

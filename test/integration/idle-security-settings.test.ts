@@ -8,12 +8,13 @@ const RULES = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.S
 
 function warningsOf(overrides: Record<string, string | boolean>): string[] {
   const { notices } = loadConfig({ overrides, table: allSettings() })
-  return notices.map(({ text }) => text).filter(text => text.includes('without effect, because'))
+  return notices.map(({ text }) => text).filter(text => text.includes('no effect, because'))
 }
 
 test('a broker with users does not start while nothing asks for a login', async () => {
   const config = { 'loggerhead.users': 'app:secret' }
-  const problem = /^loggerhead\.users \(create\w+\): no listener asks for a login.* listeners=SASL_PLAINTEXT:/
+  const problem =
+    /^loggerhead\.users \(create\w+\): no listener requires authentication.* listeners=SASL_PLAINTEXT:/
   await expect(createBroker({ config })).rejects.toThrow(problem)
   await expect(createCluster({ config, nodes: 2 })).rejects.toThrow(problem)
   const open = { ...config, ...RULES, 'allow.everyone.if.no.acl.found': true }

@@ -23,7 +23,7 @@ export interface BucketOptions {
 export type ObjectStoreLocation = { readonly folder: string } | Pick<BucketOptions, 'bucket' | 'prefix'>
 
 export const OBJECT_STORE_URL_FORMS =
-  's3://BUCKET/PREFIX or file:///FOLDER with an absolute path, and have no credentials or query'
+  's3://BUCKET/PREFIX or file:///DIRECTORY with an absolute path, and have no credentials or query'
 
 /** Returns the place that a URL names, or undefined if it is not one of `OBJECT_STORE_URL_FORMS`. */
 export function parseObjectStoreUrl(url: string): ObjectStoreLocation | undefined {

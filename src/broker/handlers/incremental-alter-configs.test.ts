@@ -58,7 +58,7 @@ test('refuses to append to a list that has its maximum length', async () => {
   const name = 'leader.replication.throttled.replicas'
   await set(client, topic, { [name]: replicas(10_000) })
   const answer = await change(client, topic, [[name, Op.APPEND, replicas(20_000)]])
-  expect(answer).toEqual([INVALID_CONFIG, expect.stringContaining('a value may have 32767 characters')])
+  expect(answer).toEqual([INVALID_CONFIG, expect.stringContaining('a value is limited to 32767 characters')])
 })
 
 test('changes nothing with validateOnly', async () => {

@@ -123,7 +123,7 @@ describe('a flag is refused with a remedy:', () => {
     [{ 'auto-tls': 'true' }, '--auto-tls: certificates are not made here: set --cert-file and --key-file'],
     [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revoked certificates are not recognized'],
     [{ 'auth-token': 'other' }, '--auth-token other: must be simple or jwt'],
-    [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token contains ttl=5: must be a time'],
+    [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a time'],
     [{ 'auth-token-ttl': '5m' }, '--auth-token-ttl 5m: must be a number of seconds'],
     [{ discovery: 'x' }, '--discovery: discovery is not supported: name all members in --initial-cluster'],
     [
@@ -135,7 +135,7 @@ describe('a flag is refused with a remedy:', () => {
       'must be a URL such as',
     ],
     [{ 'initial-cluster': cluster }, '--initial-cluster has a, b, c, but not this member: set --name'],
-    [{ 'initial-cluster': 'http://a:1' }, '--initial-cluster contains http://a:1: must be NAME=URL'],
+    [{ 'initial-cluster': 'http://a:1' }, '--initial-cluster has http://a:1: must be NAME=URL'],
     [
       { 'watch-progress-notify-interval': '5' },
       '--watch-progress-notify-interval 5: must be a time such as 5s',

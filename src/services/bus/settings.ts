@@ -69,8 +69,9 @@ export const settings = {
     doc: 'Maximum number of Server-Sent Events streams per broker. Browsers that are turned away retry.',
   }),
   'loggerhead.events.push.allowed.networks': networks(
-    'Ranges in which sinks may be, besides the public addresses. --dev and embedded brokers also allow loopback and private ones. ' +
-      'No range opens link-local addresses, or the ports of the cluster.',
+    'Address ranges that webhooks may call, in addition to public addresses. --dev and embedded brokers ' +
+      'also allow loopback and private addresses. Link-local addresses and the ports of the cluster are ' +
+      'always blocked.',
   ),
   'loggerhead.events.push.retries.max': int(10_000, {
     min: 1,
@@ -89,7 +90,7 @@ function networks(doc: string): Setting<readonly string[]> {
   const texts = list('', { mustAgree: true, doc })
   return {
     ...texts,
-    allowed: 'a list of IP addresses or ranges such as 10.1.0.0/16, separated by commas',
+    allowed: 'a comma-separated list of IP addresses or ranges such as 10.1.0.0/16',
     parse(text) {
       const parsed = texts.parse(text)
       return parsed?.value.every(range => ipPrefixOf(range) !== undefined) ? parsed : undefined

@@ -42,13 +42,16 @@ const withAcme = (name: string, value: unknown) => ({ ...ALONE, ...ACME, [`logge
 const manyNames = Array.from({ length: 26 }, (_, index) => `${index}.example`).join()
 
 test.each<[string, object]>([
-  ['cannot protect the links between brokers', { ...NODE, ...SECRET, ...ACME, [OF_LINKS]: 'acme' }],
-  ['the links need loggerhead.cluster.secret', { ...NODE, ...CLUSTER, [PASSPHRASE]: 'text' }],
-  [`the authority's key is stored encrypted: set ${PASSPHRASE}`, { ...ALONE, ...CLUSTER }],
+  ['cannot protect connections between brokers', { ...NODE, ...SECRET, ...ACME, [OF_LINKS]: 'acme' }],
+  [
+    'connections between brokers require loggerhead.cluster.secret',
+    { ...NODE, ...CLUSTER, [PASSPHRASE]: 'text' },
+  ],
+  [`the CA's key is stored encrypted: set ${PASSPHRASE}`, { ...ALONE, ...CLUSTER }],
   [`private keys are stored encrypted: set ${PASSPHRASE}`, { ...NODE, ...SECRET, ...ACME, [PASSPHRASE]: '' }],
   ['read the terms of service of acme-v02.api.letsencrypt.org', withAcme('terms.accepted', false)],
-  ['dns-01 needs loggerhead.acme.dns.command', withAcme('challenge', 'DNS-01')],
-  ['a wildcard in loggerhead.acme.names needs', withAcme('names', 'a.example,*.b.example')],
+  ['dns-01 challenge requires loggerhead.acme.dns.command', withAcme('challenge', 'DNS-01')],
+  ['a wildcard in loggerhead.acme.names requires', withAcme('names', 'a.example,*.b.example')],
   ['has more than 25 names', withAcme('names', manyNames)],
   ['set both loggerhead.acme.eab.key.id and', withAcme('eab.key.id', 'id')],
   ['set both loggerhead.acme.eab.key.id and', withAcme('eab.hmac.key', 'a2V5')],

@@ -42,8 +42,8 @@ test.each([
 test.each([
   [[], 'remote.log.storage.system.enable (f:1): needs loggerhead.remote.url'],
   [['loggerhead.remote.url=s3://id:hunter2@b/p'], 'loggerhead.remote.url (f:2): must be s3://BUCKET/PREFIX'],
-  [['loggerhead.remote.url=file://relative'], 'must be s3://BUCKET/PREFIX or file:///FOLDER'],
-  [['loggerhead.remote.url=file:///a/../b'], 'must be s3://BUCKET/PREFIX or file:///FOLDER'],
+  [['loggerhead.remote.url=file://relative'], 'must be s3://BUCKET/PREFIX or file:///DIRECTORY'],
+  [['loggerhead.remote.url=file:///a/../b'], 'must be s3://BUCKET/PREFIX or file:///DIRECTORY'],
   [['loggerhead.remote.endpoint=http://id:hunter2@host'], 'endpoint (f:2): must be http://HOST:PORT'],
   [['loggerhead.remote.secret.access.key=hunter2'], 'needs loggerhead.remote.access.key.id'],
   [['rsm.config.encryption.enabled=true'], 'does not encrypt'],
@@ -57,7 +57,7 @@ test('finds a store inside a log directory', () => {
     validateObjectStorePath(load('log.dirs=data/', `loggerhead.remote.url=${url}`), path =>
       path.replace(/^(?!\/)/, '/srv/'),
     )
-  expect(find('file:///srv/d%61ta/old')).toContain('inside the log directory data/')
+  expect(find('file:///srv/d%61ta/old')).toContain('inside the data directory data/')
   expect(find('file:///srv/data-old')).toBeUndefined()
 })
 
@@ -70,16 +70,16 @@ test('warns of a folder only if the brokers are on several machines', () => {
       'controller.listener.names=CONTROLLER',
       `controller.quorum.voters=1@${host}:9093,2@${host}:9193,3@${host}:9293`,
     )
-  expect(ofCluster('elsewhere')).toEqual([expect.stringContaining('one shared file system')])
+  expect(ofCluster('elsewhere')).toEqual([expect.stringContaining('a file system that all brokers share')])
   expect(ofCluster('localhost')).toEqual([])
 })
 
 test("warns of an endpoint that is the broker's own port, and of a store that is not enabled", () => {
   const url = 'loggerhead.remote.url=s3://b'
   const at = (address: string) => warningsOf(url, `loggerhead.remote.endpoint=http://${address}`)
-  expect(at('localhost:9092')).toEqual([expect.stringContaining('a port of this broker')])
+  expect(at('localhost:9092')).toEqual([expect.stringContaining('points to this broker')])
   expect([...at('localhost:8333'), ...at('other:9092')]).toEqual([])
   expect(warningsOf(url, 'remote.log.storage.system.enable=false')).toEqual([
-    expect.stringContaining('without effect'),
+    expect.stringContaining('no effect until'),
   ])
 })

@@ -50,7 +50,7 @@ test('a mount shows the records of its source, and nobody can add or delete any'
       'only when a topic is created',
     )
     const off = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true }
-    await expect(fixture.alter('view', off)).rejects.toThrow('needs remote.storage.enable=true')
+    await expect(fixture.alter('view', off)).rejects.toThrow('requires remote.storage.enable=true')
   }))
 
 test(
