@@ -40,12 +40,12 @@ test.each([
 })
 
 test.each([
-  [[], 'remote.log.storage.system.enable (f:1): needs loggerhead.remote.url'],
+  [[], 'remote.log.storage.system.enable (f:1): requires loggerhead.remote.url'],
   [['loggerhead.remote.url=s3://id:hunter2@b/p'], 'loggerhead.remote.url (f:2): must be s3://BUCKET/PREFIX'],
   [['loggerhead.remote.url=file://relative'], 'must be s3://BUCKET/PREFIX or file:///DIRECTORY'],
   [['loggerhead.remote.url=file:///a/../b'], 'must be s3://BUCKET/PREFIX or file:///DIRECTORY'],
   [['loggerhead.remote.endpoint=http://id:hunter2@host'], 'endpoint (f:2): must be http://HOST:PORT'],
-  [['loggerhead.remote.secret.access.key=hunter2'], 'needs loggerhead.remote.access.key.id'],
+  [['loggerhead.remote.secret.access.key=hunter2'], 'requires loggerhead.remote.access.key.id'],
   [['rsm.config.encryption.enabled=true'], 'does not encrypt'],
 ])('refuses %j, and shows no password', (lines, message) => {
   expect(() => load(...lines)).toThrow(message)

@@ -65,7 +65,7 @@ test('a topic is tiered only if the brokers are ready for it, but can always swi
 })
 
 test.each(['__consumer_offsets', '_schemas'])('%s cannot be tiered', name => {
-  expect(verdict('', ON, { name })).toMatch(/^INVALID_CONFIG: .*is internal/)
+  expect(verdict('', ON, { name })).toMatch(/^INVALID_CONFIG: .*is an internal topic/)
 })
 
 test('a broker with tiered storage refuses a default local retention above the total one', () => {
