@@ -593,10 +593,10 @@ test.each<[object, string]>([
   [{ group: '' }, 'group is "", but must be the name of a share group'],
   [{ topics: [] }, 'topics is an array, but must be a list with at least one name'],
   [{ concurrency: 0 }, 'concurrency is 0, but must be a whole number from 1'],
-  [{ concurency: 2 }, 'concurency is no option of work, did you mean concurrency?'],
+  [{ concurency: 2 }, 'concurency is not an option of work, did you mean concurrency?'],
   [{ from: 'earliest' }, 'from is "earliest", but must be start or end'],
   [{ jobTimeoutMs: 0 }, 'jobTimeoutMs is 0'],
-  [{ tls: { pfx: 'x' } }, 'pfx is no option of tls'],
+  [{ tls: { pfx: 'x' } }, 'pfx is not an option of tls'],
   [{ sasl: { mechanism: 'GSSAPI' } }, 'sasl.mechanism is "GSSAPI", but must be PLAIN'],
 ])('work refuses %j', async (options, message) => {
   await expect(work({ brokers: ['localhost:1'], ...group, ...options }, () => {})).rejects.toThrow(message)

@@ -91,7 +91,7 @@ async function startAndRest(broker: Broker) {
   const { residentBytes } = await load('usage', broker)
   await broker.stop()
   const { logFile } = broker.nodes[0]!.place
-  const failure = /.*will be tried again.*/.exec(await readFile(logFile, 'utf8'))
+  const failure = /.*will be retried.*/.exec(await readFile(logFile, 'utf8'))
   if (failure) throw new Error(`void: ${failure[0]}`)
   return { ms, megabytes: residentBytes / 1e6 }
 }

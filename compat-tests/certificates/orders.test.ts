@@ -93,7 +93,7 @@ describe.skipIf(goMissing)('the authority', { timeout: 300_000 }, () => {
     await cluster.start()
     const old = await cluster.whenServed(OWN)
     await cluster.pebble.stop()
-    await cluster.whenLogged(/"error".*renewal-overdue.*has expired.*cannot reach/)
+    await cluster.whenLogged(/"error".*renewal-overdue.* expired at.*cannot reach/)
     await restart(cluster)
     await expect(cluster.handshake(1)).rejects.toThrow('certificate has expired')
     await cluster.pebble.startEmpty()
@@ -134,7 +134,7 @@ describe.skipIf(goMissing)('a name', { timeout: 300_000 }, () => {
 })
 
 describe.skipIf(goMissing)('a passphrase', { timeout: 300_000 }, () => {
-  const WRONG = /ended instead of starting.*sealed with another passphrase/s
+  const WRONG = /ended instead of starting.*sealed with a different passphrase/s
 
   test('that is wrong stops the start, and causes no order although one is due', async () => {
     const cluster = await AcmeCluster.forTest({ size: 1 })

@@ -63,7 +63,9 @@ describe.skipIf(goMissing)('three brokers with ACME', { timeout: 180_000 }, () =
   test('refuse to start one of them with a wrong passphrase', async () => {
     await cluster.node(3).stop()
     const node = await cluster.configure(3, { 'loggerhead.certificates.passphrase': 'a wrong one' })
-    await expect(node.start()).rejects.toThrow(/ended instead of starting.*sealed with another passphrase/s)
+    await expect(node.start()).rejects.toThrow(
+      /ended instead of starting.*sealed with a different passphrase/s,
+    )
     await cluster.configure(3)
     expect(cluster.pebble.counts.orders).toBe(2)
   })

@@ -85,7 +85,9 @@ test('brokers are upgraded while clients write, and one goes back, until the lev
     expect(await raise()).toMatchObject({ errorCode: ErrorCode.NONE })
     await createTopic(cluster, 'with-the-new-record')
 
-    await expect(restart(3, repository)).rejects.toThrow(/start a newer version/i)
+    await expect(restart(3, repository)).rejects.toThrow(
+      /start the newer version that ran here before|upgrade it to the version/i,
+    )
     await restart(3, next)
     const { acknowledged, errors } = await writing.stop()
     expect(errors).toEqual([])

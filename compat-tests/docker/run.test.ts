@@ -321,7 +321,7 @@ describeDocker('docker run', () => {
     const { code, stderr } = await runContainer({ options: await mountedFile('node.id=7\n', 0o700) })
     expect(code).toBe(2)
     expect(stderr).toContain('/mnt/shared/config/server.properties cannot be read (EACCES)')
-    expect(stderr).toContain('user id 10001')
+    expect(stderr).toContain('user ID 10001')
   })
 
   test.each([
@@ -329,7 +329,10 @@ describeDocker('docker run', () => {
       ['-e', 'KAFKA_NUM_PARTITIONS=many'],
       'num.partitions=many (KAFKA_NUM_PARTITIONS): must be a whole number',
     ],
-    [['-e', 'KAFKA_LISTENERS=SASL_SSL://:9092'], 'the listener SASL_SSL needs TLS: there is no certificate'],
+    [
+      ['-e', 'KAFKA_LISTENERS=SASL_SSL://:9092'],
+      'listener SASL_SSL requires TLS: no certificate is configured',
+    ],
     [['-e', 'LOGGERHEAD_ADVERTISED_HOST=kafka:9092'], 'without a port'],
     [['--user', '12345:12345', '-e', 'KAFKA_LOG_DIRS=/var/lib/data'], 'user id 12345'],
   ])('%j ends it with a message and an exit code', async (options, message) => {

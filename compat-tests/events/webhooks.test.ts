@@ -137,7 +137,7 @@ test.skipIf(goMissing)('so does Go', { timeout: 600_000 }, async () => {
 
 test('a sink with an unknown authority, or with the certificate of another host, gets nothing', async () => {
   const sinks = {
-    'does not come from a trusted authority': `https://localhost:${await listen('stranger.pem')}`,
+    'is not signed by a trusted CA': `https://localhost:${await listen('stranger.pem')}`,
     'its certificate is for localhost': `https://127.0.0.2:${await listen('server.pem', '127.0.0.2')}`,
   }
   for (const [reason, sink] of Object.entries(sinks)) {

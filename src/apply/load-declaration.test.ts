@@ -69,7 +69,7 @@ test.each([
   ['topics:\n  prototype:\n    replicas: 0', '3:5: topics.prototype.replicas must be a whole number from 1'],
   ['topics:\n  a:\n    partitions: 4294967297', '3:5: topics.a.partitions must be a whole number'],
   ['topics:\n  a:\n    partitions: !!int 3', '3:17: tags are not supported'],
-  ['topics:\n  a b:', '2:3: topic a b: a topic name consists of'],
+  ['topics:\n  a b:', '2:3: topic a b: a topic name can contain only'],
   ['topics:\n  a.b:\n  a_b:', '3:3: topic a_b collides with a.b'],
   ['topics:\n  __kv:', '2:3: topic __kv: names that begin with __ are reserved'],
   ['topics:\n  a: &a { <<: *a }', '2:15: this alias has no anchor before it'],

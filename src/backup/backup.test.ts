@@ -97,7 +97,7 @@ test('an unfinished backup is refused by every command that could use it', async
   await expect(requireIdentity(one.disk, COPY)).rejects.toThrow(/is an unfinished backup/)
   const options = { nodeId: 1, clusterId: undefined, holder: 'test', random: new SeededRandom(1) }
   const opened = openDataFolders(one.disk, [COPY], { ...options, logger: silentLogger })
-  await expect(opened).rejects.toThrow(/Make another one/)
+  await expect(opened).rejects.toThrow(/again with an empty directory/)
 })
 
 test('a partition that is damaged in the original is damaged in the backup, and is reported', async () => {
@@ -107,7 +107,7 @@ test('a partition that is damaged in the original is damaged in the backup, and 
   const file = `${ROOT}/events-0/${segmentName(0, '.log')}`
   one.disk.flip(file, (await readWhole(one.disk, file)).length / 3 + 30)
   const { partitions } = await backUpOf(one)
-  expect(partitions).toMatchObject([{ name: 'events-0', damage: expect.stringMatching(/is damaged at/) }])
+  expect(partitions).toMatchObject([{ name: 'events-0', damage: expect.stringMatching(/is corrupt at/) }])
 })
 
 describe('the backup of a compacted log', () => {

@@ -59,7 +59,7 @@ export function requireOptions<T extends object>(
     rejectArgument(`the last argument of ${caller}`, options, `an object with ${formatChoices(known)}`)
   for (const name of Object.keys(options)) {
     if (known.some(one => one === name)) continue
-    throw new TypeError(`${name} is no option of ${caller}${didYouMean(name, known)}`)
+    throw new TypeError(`${name} is not an option of ${caller}${didYouMean(name, known)}`)
   }
 }
 

@@ -159,7 +159,7 @@ export class BackgroundTasks {
 
   #logFailure(task: string, error: unknown, failures: number): void {
     const fields = { event: 'task-failed', task, failures, error: String(error) }
-    const text = `the task ${task} has failed, and will be retried: ${fields.error}`
+    const text = `background task ${task} failed and will be retried: ${fields.error}`
     // A single failure is normal while a leader changes.
     this.#logger.limited(`task ${task}`, fields, text, failures > 1 ? 'warn' : 'info')
   }

@@ -29,7 +29,7 @@ export class ConnectionFault extends Error {
 export function logDefect(logger: Pick<Logger, 'limited'>, error: unknown, action: string): void {
   if (error instanceof InvariantError) throw error
   const fields = { event: 'unknown-error', stack: stackOf(error) }
-  logger.limited(action, fields, `${action} because of a defect in the broker`, 'error')
+  logger.limited(action, fields, `${action} because of a bug in the broker`, 'error')
 }
 
 function stackOf(error: unknown): string {
@@ -44,7 +44,7 @@ export function logListenerError(logger: Logger, error: Error): void {
     logger.limited(
       'accept',
       { event: 'accept-failed', error: error.message },
-      `a connection could not be accepted: ${error.message}`,
+      `could not accept a connection: ${error.message}`,
     )
   }
 }

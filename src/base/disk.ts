@@ -208,8 +208,9 @@ export class UnlockableError extends Error {
   override name = 'UnlockableError'
   constructor(path: string, file: string, reason: string) {
     super(
-      `${file} cannot be locked (${reason}), and without a lock two processes could write to ${path}: ` +
-        'make the folder and this file writable for the user of this process, on a file system with locks',
+      `cannot lock ${file} (${reason}), and without the lock two processes could write to ${path}: ` +
+        'make the directory and this file writable for the user running this process, and use a file ' +
+        'system that supports locks',
     )
   }
 }
@@ -224,7 +225,7 @@ export class CorruptionError extends Error {
   readonly position: number
   readonly reason: string
   constructor(file: string, position: number, reason: string) {
-    super(`${file} is damaged at position ${position}: ${reason}`)
+    super(`${file} is corrupt at position ${position}: ${reason}`)
     this.file = file
     this.position = position
     this.reason = reason
@@ -274,7 +275,7 @@ export async function readWhole(disk: Disk, path: string, bytesMax = Infinity): 
   const file = await disk.open(path, { mode: 'read' })
   try {
     const size = await file.size()
-    if (size > bytesMax) throw new RangeError(`the file has more than ${bytesMax} bytes`)
+    if (size > bytesMax) throw new RangeError(`the file is larger than ${bytesMax} bytes`)
     // A pipe has the size 0 too. Only a read tells it from an empty file.
     const bytes = Buffer.allocUnsafeSlow(size || 1)
     const length = await file.read(0, bytes)

@@ -9,8 +9,8 @@ import { processUserId } from './runtime.ts'
 export function findPermissionAdvice(error: unknown): string | undefined {
   if (!hasCode(error, 'EACCES') && !hasCode(error, 'EPERM')) return undefined
   const id = processUserId()
-  if (id === undefined) return 'give this user access, or run the command as the owner'
-  return `this process has the user id ${id}. Give that user access (chown -R ${id} PATH, on the host if PATH is mounted into a container), or run the process as the owner`
+  if (id === undefined) return 'grant this user access, or run the command as the owner'
+  return `this process runs as user ID ${id}. Grant that user access (chown -R ${id} PATH, on the host if PATH is mounted into a container), or run the process as the owner`
 }
 
 /** Returns the rest of a sentence about a file that could not be read, such as `cannot be read (ENOENT)`. */

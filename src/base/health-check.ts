@@ -12,6 +12,6 @@ export interface HealthCheck {
 
 /** Returns the checks for a client that may not describe the cluster. Reasons name topics and groups. */
 export function withoutReasons(checks: readonly HealthCheck[]): HealthCheck[] {
-  const reason = 'for the reason, log in as a user who may describe the cluster'
+  const reason = 'to see the reason, authenticate as a user with permission to describe the cluster'
   return checks.map(check => (check.reason ? { ...check, reason } : check))
 }

@@ -46,7 +46,7 @@ export class LinearPattern {
     requireCheapToCompile(source)
     this.#expression = compile(source)
     const steps = this.#expression.programSize()
-    if (steps > STEPS_MAX) throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+    if (steps > STEPS_MAX) throw new PatternError(`compiles to more than ${STEPS_MAX} steps`)
     this.steps = steps
     // Each step of an anchored pattern has its own copy of the ranges of its class of characters.
     const ranges = (/\[.*\]/s.exec(source)?.[0].length ?? 0) + UNICODE_RANGES * countUnicodeClasses(source)
@@ -96,7 +96,7 @@ function requireCheapToCompile(source: string): void {
       last = repeats ? last * repeats : added
       sizes.push(sizes.pop()! + added)
       // The estimate is rough, so the exact check decides all cases near the limit.
-      if (sizes.at(-1)! > 3 * STEPS_MAX) throw new PatternError(`takes more than ${STEPS_MAX} steps`)
+      if (sizes.at(-1)! > 3 * STEPS_MAX) throw new PatternError(`compiles to more than ${STEPS_MAX} steps`)
     }
   }
 }

@@ -74,7 +74,7 @@ export class LockMonitor implements WriteGuard {
       // tries again.
       const isLost = error instanceof LockedError || hasCode(error, 'ENOENT')
       if (!isLost || this.#isStopped) return
-      this.#loss = new Error(`its lock is lost: ${error.message}`)
+      this.#loss = new Error(`its lock was lost: ${error.message}`)
       this.#onLost(this.#loss)
     })
     this.#checkedAt = began

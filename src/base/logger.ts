@@ -53,5 +53,5 @@ export const silentLogger: Logger = {
 /** Logs an error that no code has expected, with its stack. `culprit` is the subject of the sentence. */
 export function logBug(logger: Logger, culprit: string, error: unknown): void {
   const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
-  logger.limited(culprit, fields, `${culprit} has a bug: ${String(error)}`, 'error')
+  logger.limited(culprit, fields, `${culprit} failed because of a bug: ${String(error)}`, 'error')
 }

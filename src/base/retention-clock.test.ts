@@ -157,7 +157,10 @@ test('the time waits for the clock of another node, until only others have been 
   const time = new RetentionClock(clock)
   time.hear(2, 60 * DAY)
   clock.freeze(DAY)
-  expect([time.read(), time.problem]).toEqual([61 * DAY, expect.stringContaining('node 2 is behind')])
+  expect([time.read(), time.problem]).toEqual([
+    61 * DAY,
+    expect.stringMatching(/node 2 is up to \d+ min behind/),
+  ])
   time.hear(3, clock.wall())
   expect([time.read(), time.problem]).toEqual([101 * DAY, undefined])
   expect([time.ageOf(60 * DAY), time.ageOf(90 * DAY)]).toEqual([DAY, 11 * DAY])

@@ -173,7 +173,7 @@ export class RetentionClock {
     const seconds = Math.round((this.#clock.wall() - this.read()) / 1_000)
     const slow = [...this.#slowPeers.keys()].sort((a, b) => a - b)
     if (slow.length > 0)
-      return `the clock of node ${slow.join(', ')} is behind that of another node, by up to ${Math.round(seconds / 60)} min. Synchronize the clocks. Until then, data expires by the earliest one`
+      return `the clock on node ${slow.join(', ')} is up to ${Math.round(seconds / 60)} min behind another node's. Synchronize the clocks. Until then, retention uses the slowest clock`
     return seconds * 1_000 < REPORTED_MS ? undefined : leapText(seconds)
   }
 
@@ -286,5 +286,5 @@ function shifted(era: Era, ms: number): Era {
 }
 
 function leapText(seconds: number): string {
-  return `the clock is ${seconds} s ahead of the expected time; nothing is deleted because of its age until the clock has been steady for ten minutes`
+  return `the clock is ${seconds} s ahead of the expected time; time-based deletion is paused until the clock has been steady for ten minutes`
 }

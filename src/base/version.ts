@@ -11,6 +11,5 @@ export const BUILD_ID: string = (manifest as { buildId?: string }).buildId ?? 's
  * broker cannot pin its build, so an upgrade may have replaced the program of the thread.
  */
 export function requireBuild(buildId: string): void {
-  if (buildId !== BUILD_ID)
-    throw new Error('the files of Loggerhead have been replaced: restart this process')
+  if (buildId !== BUILD_ID) throw new Error("Loggerhead's files have been replaced: restart this process")
 }

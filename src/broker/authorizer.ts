@@ -21,7 +21,7 @@ export function openAuthorizer(
     if (superUsers.size > 0)
       logger.warn(
         { event: 'no-access-rules' },
-        'super.users has no effect, because everyone may do everything: set authorizer.class.name',
+        'super.users has no effect, because authorization is disabled: set authorizer.class.name',
       )
     return undefined
   }
@@ -29,7 +29,7 @@ export function openAuthorizer(
   if (superUsers.size === 0 && !allowsWithoutRules && !hasAdministrator(acls))
     logger.warn(
       { event: 'no-administrator' },
-      'nobody may create access rules: set super.users=User:NAME, and start again',
+      'no user has permission to create ACLs: set super.users=User:NAME and restart',
     )
   return new Authorizer(acls, { superUsers, allowsWithoutRules }, logger, new DenialLog(clock))
 }

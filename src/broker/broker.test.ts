@@ -151,7 +151,7 @@ test('finds all topics after checkpoints and journals are lost, in any order of 
   for (const dir of dirs) await rm(join(dir, 'journal'), { recursive: true })
   await rm(join(dirs[0]!, '__cluster_metadata-0'), { recursive: true })
   await expect(createBroker({ dataDir, config: swapped })).rejects.toThrow(
-    /none of log.dirs contains the cluster metadata/,
+    /no directory in log.dirs contains the cluster metadata/,
   )
 })
 
@@ -162,7 +162,7 @@ test('a folder that log.dirs names twice ends the start', async () => {
   const config = { 'log.dirs': `${folder},${link}` }
   await expect(createBroker({ dataDir, config })).rejects.toThrow(/in log.dirs twice/)
   await (await createBroker({ dataDir: folder })).close()
-  await expect(createBroker({ dataDir, config })).rejects.toThrow(/are the same folder/)
+  await expect(createBroker({ dataDir, config })).rejects.toThrow(/are the same directory/)
 })
 
 test('a partition is offline while its log directory is missing, and back with it', async () => {

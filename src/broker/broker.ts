@@ -675,7 +675,7 @@ function reportBroken({ logger, reportFailure }: Start, error: Error): void {
   const { message, stack } = error
   if (error instanceof ForeignFolderError) logger.error({ event: 'foreign-folder' }, message)
   else if (error instanceof DataFolderError) logger.error({ event: 'wrong-version' }, message)
-  else logger.error({ event: 'broken', stack }, `stopping, because an invariant is broken: ${message}`)
+  else logger.error({ event: 'broken', stack }, `stopping because an invariant was violated: ${message}`)
   reportFailure(error)
 }
 

@@ -106,7 +106,9 @@ export async function openDirectories(
         `${root} is offline: ${error.message}`,
       )
       if (directories.every(directory => directory.isOffline)) {
-        reportFailure(new Error(`no log directory is left (${error.message}); the next start recovers`))
+        reportFailure(
+          new Error(`all log directories are offline (${error.message}); the next startup will run recovery`),
+        )
       }
     }
     await restoreIfCopied({ disk, clock, root, identity }, logger)

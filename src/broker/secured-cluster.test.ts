@@ -133,7 +133,7 @@ test('nodes with JKS files in /etc/kafka/secrets form a cluster, and ask clients
   expect(await cli('topic create orders -r 3', alice)).toMatchObject(CREATED)
   expect(await cli('cluster health -e', alice)).toMatchObject({ code: 0 })
   const refused = await cli('topic list', keyStore('client-only.jks'))
-  expect(refused.notes.join()).toContain('does not accept the certificate of this client')
+  expect(refused.notes.join()).toContain("rejected this client's certificate")
 })
 
 test('nodes with CONTROLLER:SASL_PLAINTEXT form a cluster, and have the users of a JAAS file', async () => {
@@ -250,7 +250,7 @@ test('each node checks a change of its TLS, also if it is not the controller', a
   const own = 'listener.name.client.ssl.'
   for (const nodeId of nodes.keys())
     for (const name of [`${own}client.auth`, 'ssl.client.auth'])
-      expect(JSON.stringify(await set(nodeId, `${name}=required`))).toContain('needs the authorities')
+      expect(JSON.stringify(await set(nodeId, `${name}=required`))).toContain('requires the CAs')
   expect(await set(1, `${own}truststore.location=/authority.pem`)).toMatchObject({ code: 0 })
   expect(nodes.flatMap(({ log }) => log.lines).join()).not.toContain('setting-without-effect')
 })

@@ -187,7 +187,7 @@ export class AcmeCertificate {
     const id = renewalIdOf(chain)
     const answer = await this.#connect(async ({ client }) => (id ? client.renewalInfo(id) : undefined)).catch(
       (error: Error) => {
-        const text = `the authority does not say when to renew the certificate: ${error.message}`
+        const text = `the CA did not say when to renew the certificate: ${error.message}`
         if (!this.#stopping.signal.aborted) logger.info({ event: 'renewal-info-missing' }, text)
       },
     )

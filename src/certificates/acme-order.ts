@@ -210,9 +210,9 @@ export class AcmeOrder {
       const ordered = nameOf(authorization)
       // The name reaches the program that changes the zone.
       if (!this.#order.names.includes(canonicalIp(ordered) ?? ordered))
-        throw new InvalidOrderError({}, 'the authority wants the proof of a name that is not ordered')
+        throw new InvalidOrderError({}, 'the CA asked to validate a name that is not in the order')
       const offer = authorization.challenges.find(one => one.type === type && TOKEN.test(one.token))
-      if (!offer) refused[ordered] = `the authority does not offer ${type}: change loggerhead.acme.challenge`
+      if (!offer) refused[ordered] = `the CA does not offer ${type}: change loggerhead.acme.challenge`
       else {
         const [name, { token }] = [authorization.identifier.value, offer]
         const challenge = { name, token, keyAuthorization: await keyAuthorizationOf(account, token) }
@@ -261,7 +261,7 @@ export class AcmeOrder {
     await this.#commit({}) // a deposed controller must not remove the records that its successor needs
     for (const record of this.#order.challenges.map(dnsRecordOf)) {
       await dns.cleanUp(record).catch((error: Error) => {
-        const text = `the TXT record of ${record.name} is not removed: ${error.message}`
+        const text = `could not remove the TXT record for ${record.name}: ${error.message}`
         logger.warn({ event: 'dns-record-left', name: record.name }, text)
       })
     }
@@ -280,7 +280,7 @@ export class AcmeOrder {
     const certificate = { ...schedule.certificate, chain, key }
     await this.#commit({ ...schedule, certificate, order: undefined, problem: undefined })
     const until = new Date(validity.end).toISOString()
-    const text = `the cluster has a new certificate for ${names.join(', ')}, until ${until}`
+    const text = `the cluster has a new certificate for ${names.join(', ')}, valid until ${until}`
     logger.info({ event: 'certificate-issued', names, until }, text)
   }
 
@@ -309,7 +309,7 @@ export class AcmeOrder {
       failures: failures + 1,
     })
     const next = new Date(attempt.at + attempt.waitMs).toISOString()
-    const text = `the order of a certificate has failed, and is tried again at ${next}: ${error.message}`
+    const text = `the certificate order failed and will be retried at ${next}: ${error.message}`
     logger.warn({ event: 'certificate-order-failed', names, next }, text)
   }
 

@@ -28,6 +28,6 @@ test('records and their removal survive a power cut', async () => {
 test('a record is replaced only if it is still as the caller has read it', async () => {
   const { records } = await open()
   const racing = [3, 4].map(failures => records.replace('acme', undefined, { ...record, failures }))
-  await expect(racing[1]).rejects.toThrow('the certificates have changed meanwhile')
+  await expect(racing[1]).rejects.toThrow('the certificates were changed concurrently')
   expect(records.read('acme')).toEqual(await racing[0])
 })

@@ -98,7 +98,7 @@ export class CertificateRecords {
   ): Promise<After> {
     await this.#cluster.admin.changeAccess(() => {
       if (JSON.stringify(this.read(name)) !== JSON.stringify(before))
-        throw new KafkaError(CONFLICT, 'the certificates have changed meanwhile: try again')
+        throw new KafkaError(CONFLICT, 'the certificates were changed concurrently: try again')
       return { changes: [{ type: 'certificate', name, value: after }], result: undefined }
     })
     return after

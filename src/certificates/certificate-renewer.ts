@@ -112,13 +112,13 @@ export class CertificateRenewer {
     const { cluster } = this.#node!
     if (command !== 'renew') this.#requireAuthority()
     if (command === 'switch' && !this.authorities().some(({ role }) => role === 'next'))
-      throw new KafkaError('INVALID_REQUEST', 'no rotation has begun: run loggerhead certificate rotate')
+      throw new KafkaError('INVALID_REQUEST', 'no rotation is in progress: run loggerhead certificate rotate')
     if (command !== 'renew' || this.acme)
       await cluster.peers.callController(commandMethod, command, { timeoutMs: CALL_MS }).catch(error => {
         if (!(error instanceof KafkaError)) throw error
         // A controller without such settings has no handler, and gives no reason.
-        const reason = error.detail ?? 'try again, and check that it has the same settings for certificates'
-        throw new KafkaError(error.error, `the request to the controller has failed: ${reason}`)
+        const reason = error.detail ?? 'try again, and check that it has the same certificate settings'
+        throw new KafkaError(error.error, `the request to the controller failed: ${reason}`)
       })
     await this.#follow(command === 'renew')
   }
@@ -178,8 +178,7 @@ export class CertificateRenewer {
 
   #requireAuthority(): ClusterAuthority {
     if (this.authority) return this.authority
-    const text =
-      'the cluster has no authority of its own: set loggerhead.certificates.source=cluster on all nodes'
+    const text = 'the cluster has no CA of its own: set loggerhead.certificates.source=cluster on all nodes'
     throw new KafkaError('INVALID_REQUEST', text)
   }
 
@@ -229,9 +228,12 @@ export class CertificateRenewer {
       // A key that this node cannot unseal throws here. So a wrong passphrase never leads to an order.
       if (await this.#isLost(name)) {
         await records.replace(name, records.read(name), null)
-        logger.warn({ event: 'keys-discarded', record: name }, `the keys of ${name} are discarded`)
+        logger.warn({ event: 'keys-discarded', record: name }, `discarded the keys of ${name}`)
       } else if (await records.reseal(name))
-        logger.info({ event: 'keys-sealed', record: name }, `the keys of ${name} have the new passphrase`)
+        logger.info(
+          { event: 'keys-sealed', record: name },
+          `sealed the keys of ${name} with the new passphrase`,
+        )
     }
     await this.authority?.maintain()
     await this.acme?.maintain()
@@ -252,7 +254,7 @@ export class CertificateRenewer {
       const lost = this.#options.config.value('loggerhead.certificates.passphrase.lost')
       const isExpected = error instanceof PassphraseError && error.id === lost
       if (!isExpected && !Object.values(this.#problems).includes(reason))
-        this.#options.logger.error({ event: 'certificates-stuck' }, `certificates are not renewed: ${reason}`)
+        this.#options.logger.error({ event: 'certificates-stuck' }, `cannot renew certificates: ${reason}`)
       this.#problems[loop] = reason
     }
   }
@@ -264,8 +266,8 @@ export class CertificateRenewer {
     const hasExpired = clock.wall() > endsAt
     const state = source ? `${endsAt} ${hasExpired}` : ''
     if (source && state !== this.#warned) {
-      const end = `${hasExpired ? 'has expired' : 'expires'} at ${new Date(endsAt).toISOString()}`
-      const text = `the certificate from ${source} ${end}, and is not renewed: ${problem}`
+      const end = `${hasExpired ? 'expired' : 'expires'} at ${new Date(endsAt).toISOString()}`
+      const text = `the certificate from ${source} ${end} and has not been renewed: ${problem}`
       logger[hasExpired ? 'error' : 'warn']({ event: 'renewal-overdue', source }, text)
     }
     this.#warned = state
@@ -283,11 +285,11 @@ export class CertificateRenewer {
     const isStale = identity !== undefined && this.#problems.follow !== undefined
     const overdue = isStale || (certificate !== undefined && isRenewalOverdue(certificate, now))
     const nextAt = attempt && !order?.isRunning ? attempt.at + attempt.waitMs : 0
-    const unstarted = this.#node!.cluster.isController ? 'the order is about to begin' : WAITS_FOR_CONTROLLER
+    const unstarted = this.#node!.cluster.isController ? 'the order is about to start' : WAITS_FOR_CONTROLLER
     const idle = nextAt > now ? WAITS_BETWEEN_ORDERS : unstarted
-    const isWaiting = order?.isRunning ? 'the order is under way' : idle
+    const isWaiting = order?.isRunning ? 'the order is in progress' : idle
     const reasonOf = (name: string, at: number) =>
-      at < ACME_NAMES_MAX ? (refused[name] ?? 'it is not ordered yet') : TOO_MANY_NAMES
+      at < ACME_NAMES_MAX ? (refused[name] ?? 'it has not been ordered yet') : TOO_MANY_NAMES
     const leftOut = names.flatMap((name, at) =>
       !certificate || certificate.names.includes(name) ? [] : [[name, reasonOf(name, at)]],
     )
@@ -323,12 +325,12 @@ export class CertificateRenewer {
   }
 }
 
-const WAITS_FOR_CONTROLLER = 'it waits for the controller, which needs the same settings for certificates'
-const WAITS_BETWEEN_ORDERS = 'it waits between two orders, to stay within the limits of the authority'
+const WAITS_FOR_CONTROLLER = 'waiting for the controller, which must have the same certificate settings'
+const WAITS_BETWEEN_ORDERS = "waiting before the next order, to stay within the CA's rate limits"
 const WAITS_FOR_SWITCH =
-  'the authority has a successor: let clients trust the output of loggerhead certificate authority, then run loggerhead certificate rotate --switch'
+  'a new CA is ready: configure clients to trust the output of loggerhead certificate authority, then run loggerhead certificate rotate --switch'
 const NO_NAMES = 'no listener advertises a domain name: set advertised.listeners or loggerhead.acme.names'
-const TOO_MANY_NAMES = `a certificate has at most ${ACME_NAMES_MAX} names: set a wildcard in loggerhead.acme.names`
+const TOO_MANY_NAMES = `a certificate can contain at most ${ACME_NAMES_MAX} names: use a wildcard in loggerhead.acme.names`
 
 function secretsOf(config: Config) {
   return {

@@ -85,7 +85,7 @@ test.each([
 })
 
 test('brokers that trust no authority of their own do not start', async () => {
-  await expect(open()).rejects.toThrow('the listener CONTROLLER needs TLS: ssl.client.auth=required')
+  await expect(open()).rejects.toThrow('listener CONTROLLER requires TLS: ssl.client.auth=required')
 })
 
 const DAY_MS = 86_400_000
@@ -147,13 +147,13 @@ describe('on the links between brokers', () => {
     [
       'has another authority',
       fixture('server.jks'),
-      'this broker fails a handshake with itself (its certificate does not come from a trusted authority): use a certificate whose authority is in ssl.truststore.location=/trust',
+      'this broker cannot complete a handshake with itself (its certificate is not signed by a trusted CA): use a certificate whose CA is in ssl.truststore.location=/trust',
     ],
   ]
 
   test.each(refused)('a certificate that %s stops the start', async (_, store, reason) => {
     await expect(openStore(store)).rejects.toThrow(
-      `CONTROLLER needs TLS: ssl.keystore.location=/own: ${reason}`,
+      `CONTROLLER requires TLS: ssl.keystore.location=/own: ${reason}`,
     )
   })
 
@@ -183,7 +183,9 @@ describe('on the links between brokers', () => {
     const { certificates } = await openStore(issued('localhost'))
     const foreign = { 'ssl.keystore.key': key, 'ssl.keystore.certificate.chain': certificate }
     const wanted = loadConfig({ overrides: { ...NODE, ...foreign, 'ssl.truststore.location': '/trust' } })
-    await expect(certificates.requireUsable(wanted)).rejects.toThrow('fails a handshake with itself')
+    await expect(certificates.requireUsable(wanted)).rejects.toThrow(
+      'cannot complete a handshake with itself',
+    )
   })
 
   test('the host does not matter if brokers do not check it', async () => {
@@ -230,7 +232,7 @@ describe('on a listener for clients', () => {
 
   test.each(faulty)('a certificate that %s is a warning at the start', async (_, store, reason) => {
     const { lines } = await openStore(store, forClients)
-    expect(lines).toEqual([expect.stringContaining(`to the listener CLIENT may fail: ${reason}`)])
+    expect(lines).toEqual([expect.stringContaining(`to listener CLIENT may fail: ${reason}`)])
   })
 
   test.each(faulty)('a renewal that %s is refused', async (_, store, reason) => {
@@ -239,7 +241,7 @@ describe('on a listener for clients', () => {
     await replace('/own', store)
     expect(tls.context()).toBe(old)
     expect(lines).toEqual([
-      expect.stringContaining(`the old ones stay: ssl.keystore.location=/own: ${reason}`),
+      expect.stringContaining(`the old ones remain in use: ssl.keystore.location=/own: ${reason}`),
     ])
   })
 

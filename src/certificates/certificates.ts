@@ -127,7 +127,7 @@ export class Certificates {
         certificates.byListener.set(name, await ListenerTls.open({ ...options, ...own }, name, protocol))
       } catch (error) {
         if (!(error instanceof KeyStoreError)) throw error
-        problems.push(`the listener ${name} needs TLS: ${error.message}`)
+        problems.push(`listener ${name} requires TLS: ${error.message}`)
       }
     }
     if (problems.length === 0) return certificates
@@ -178,7 +178,7 @@ export class Certificates {
     const lacking = this.all.filter(({ endsAt }) => endsAt === undefined).map(({ listener }) => listener)
     const reasons = this.renewer.status().flatMap(({ source, problem, leftOut }) => {
       const names = Object.keys(leftOut)
-      const reason = problem ?? (names.length > 0 ? `${names.join(', ')} left out` : undefined)
+      const reason = problem ?? (names.length > 0 ? `${names.join(', ')} not covered` : undefined)
       return reason === undefined ? [] : `${source}: ${reason}`
     })
     if (lacking.length > 0) reasons.unshift(`no certificate yet for ${lacking.join(', ')}`)
@@ -199,7 +199,9 @@ export class Certificates {
   /** Carries out the request of an operator. Rejects with a `KafkaError` that says why it cannot. */
   async run(command: CertificateCommand): Promise<void> {
     if (this.renewer) return this.renewer.run(command)
-    const text = 'no certificate renews itself here: replace the files, or set loggerhead.certificates.source'
+    const text =
+      'automatic certificate renewal is not enabled: replace the files, or set ' +
+      'loggerhead.certificates.source'
     throw new KafkaError('INVALID_REQUEST', text)
   }
 

@@ -84,11 +84,11 @@ export class ClusterAuthority {
   async maintain(): Promise<void> {
     const { records, clock, hasClients } = this.#options
     const record = records.read(RECORD)
-    if (!record) return this.#commit(record, { current: await this.#create(), retired: [] }, 'is created')
+    if (!record) return this.#commit(record, { current: await this.#create(), retired: [] }, 'was created')
     const now = clock.wall()
     const retired = record.retired.filter(({ until }) => until > now && until < now + 3 * LIFETIME_MS)
     if (retired.length < record.retired.length)
-      return this.#commit(record, { ...record, retired }, 'has ended its rotation')
+      return this.#commit(record, { ...record, retired }, 'has finished its rotation')
     const { current, next } = record
     if (!hasClients && next && this.#isValid(next)) return this.switchOver()
     // A wrong clock must not replace a successor that clients may have already.
@@ -108,10 +108,10 @@ export class ClusterAuthority {
     const record = this.#require()
     const { current, next, retired } = record
     if (!next)
-      throw new KafkaError('INVALID_REQUEST', 'no rotation has begun: run loggerhead certificate rotate')
+      throw new KafkaError('INVALID_REQUEST', 'no rotation is in progress: run loggerhead certificate rotate')
     if (!this.#isValid(next)) {
       const text =
-        "the successor is not valid: check the controller's clock, or run loggerhead certificate rotate"
+        "the new CA is not valid: check the controller's clock, or run loggerhead certificate rotate"
       throw new KafkaError('INVALID_REQUEST', text)
     }
     const until = this.#options.clock.wall() + LIFETIME_MS + BACKDATE_MS
@@ -119,7 +119,7 @@ export class ClusterAuthority {
       current: next,
       retired: [...retired, { chain: current.chain, until }].slice(-RETIRED_MAX),
     }
-    await this.#commit(record, after, 'is replaced by its successor')
+    await this.#commit(record, after, 'was replaced by its successor')
   }
 
   /** Returns false for an authority that a controller with a wrong clock has made. */
@@ -131,7 +131,7 @@ export class ClusterAuthority {
 
   #require(): AuthorityRecord {
     const record = this.#options.records.read(RECORD)
-    if (!record) throw new KafkaError('INVALID_REQUEST', 'the cluster has no authority of its own yet')
+    if (!record) throw new KafkaError('INVALID_REQUEST', 'the cluster has no CA of its own yet')
     return record
   }
 

@@ -51,8 +51,8 @@ test('new files are used without a restart, and broken ones never', async () => 
   await clock.advance(30_000)
   expect(tls.context()).toBe(second)
   expect(lines).toEqual([
-    'info certificates-changed: new connections use new certificates',
-    `error certificates-refused: new certificates cannot be used, so the old ones stay: ssl.keystore.location=${STORE}: it has no private key`,
+    'info certificates-changed: new connections now use the new certificates',
+    `error certificates-refused: cannot use the new certificates, so the old ones remain in use: ssl.keystore.location=${STORE}: it contains no private key`,
   ])
   tls.close()
   expect(clock.timers).toBe(0)
@@ -63,13 +63,13 @@ test('a client can only replace a certificate by one for the same name, unless t
   const next = '/tls/next.pem'
   const use = (settings: Record<string, string> = {}) =>
     tls.requireUsable(loadConfig({ overrides: { 'ssl.keystore.location': next, ...settings } }))
-  await expect(use()).rejects.toThrow(`ssl.keystore.location=${next}: there is no such file`)
+  await expect(use()).rejects.toThrow(`ssl.keystore.location=${next}: the file does not exist`)
   await replaceFile(disk, next, Buffer.alloc(5 << 20))
-  await expect(use()).rejects.toThrow('the file has more than')
+  await expect(use()).rejects.toThrow('the file is larger than')
   await put(next, 'next-server.pem')
   await use()
   await put(next, 'alice.pem')
-  await expect(use()).rejects.toThrow('another subject: set ssl.allow.dn.changes=true')
+  await expect(use()).rejects.toThrow('a different subject: set ssl.allow.dn.changes=true')
   await use({ 'ssl.allow.dn.changes': 'true' })
 })
 
@@ -81,7 +81,7 @@ test('as in Java, the types JKS and PKCS12 read each other, but the type PEM rea
   }
   await openAs('JKS', 'server.p12')
   await openAs('PKCS12', 'server.jks')
-  await expect(openAs('PEM', 'server.jks')).rejects.toThrow(`${STORE}: it does not have the format PEM`)
+  await expect(openAs('PEM', 'server.jks')).rejects.toThrow(`${STORE}: it is not in PEM format`)
 })
 
 test('a listener can have its own certificate, and ask clients for theirs', async () => {
@@ -112,11 +112,11 @@ test.each<[Record<string, string>, string, string]>([
 })
 
 test.each<[Record<string, string>, string]>([
-  [{ 'ssl.keystore.location': '/none' }, 'ssl.keystore.location=/none: there is no such file'],
-  [{ 'ssl.keystore.key': 'x' }, 'leave out one of them'],
-  [{ 'ssl.keystore.type': 'PKCS12' }, 'it does not have the format PKCS12'],
+  [{ 'ssl.keystore.location': '/none' }, 'ssl.keystore.location=/none: the file does not exist'],
+  [{ 'ssl.keystore.key': 'x' }, 'remove one of them'],
+  [{ 'ssl.keystore.type': 'PKCS12' }, 'it is not in PKCS12 format'],
   [{ 'ssl.client.auth': 'required' }, 'set ssl.truststore.location'],
-  [{ 'ssl.enabled.protocols': 'TLSv1.3', 'ssl.protocol': 'TLSv1.2' }, 'leave no version of TLS'],
+  [{ 'ssl.enabled.protocols': 'TLSv1.3', 'ssl.protocol': 'TLSv1.2' }, 'allow no TLS version'],
 ])('the broker does not start with %j', async (settings, problem) => {
   const { config, options } = await openFiles({ listeners: 'SSL://localhost:0', ...settings })
   await expect(

@@ -208,7 +208,7 @@ export class ListenerTls implements TlsServer {
       const reason = reasonOf(error)
       const fields = { event: 'certificates-refused', listener, reason }
       if (reason !== this.#problem)
-        logger.error(fields, `new certificates cannot be used, so the old ones stay: ${reason}`)
+        logger.error(fields, `cannot use the new certificates, so the old ones remain in use: ${reason}`)
       this.#problem = reason
     }
     this.#warnOfFaults()
@@ -228,11 +228,11 @@ export class ListenerTls implements TlsServer {
       settings.valueFor(this.listener, name)
     if (identity.subject !== subject && !allows('ssl.allow.dn.changes'))
       throw new KeyStoreError(
-        'the new certificate has another subject: set ssl.allow.dn.changes=true to allow it',
+        'the new certificate has a different subject: set ssl.allow.dn.changes=true to allow it',
       )
     if (identity.hosts !== hosts && !allows('ssl.allow.san.changes'))
       throw new KeyStoreError(
-        'the new certificate is for other hosts: set ssl.allow.san.changes=true to allow it',
+        'the new certificate is for different hosts: set ssl.allow.san.changes=true to allow it',
       )
   }
 
@@ -248,7 +248,7 @@ export class ListenerTls implements TlsServer {
     this.#loaded = loaded
     const until = loaded.identity && new Date(loaded.identity.endsAt).toISOString()
     const fields = { event: 'certificates-changed', listener, until }
-    this.#options.logger.info(fields, 'new connections use new certificates')
+    this.#options.logger.info(fields, 'new connections now use the new certificates')
   }
 
   /** Throws a `KeyStoreError` if a certificate must not be used, by the rules at the top of this file. */
@@ -267,7 +267,7 @@ export class ListenerTls implements TlsServer {
     const path = value('ssl.truststore.location')
     const trust = path === null ? 'the trust store' : `ssl.truststore.location=${path}`
     throw new KeyStoreError(
-      `${keyPlaceOf(value)}: this broker fails a handshake with itself (${reason}): use a certificate whose authority is in ${trust}`,
+      `${keyPlaceOf(value)}: this broker cannot complete a handshake with itself (${reason}): use a certificate whose CA is in ${trust}`,
     )
   }
 
@@ -292,7 +292,7 @@ export class ListenerTls implements TlsServer {
       .join('; ')
     if (reason !== '' && reason !== this.#warned) {
       const fields = { event: 'certificate-invalid', listener, reason }
-      this.#options.logger.warn(fields, `new connections to the listener ${listener} may fail: ${reason}`)
+      this.#options.logger.warn(fields, `new connections to listener ${listener} may fail: ${reason}`)
     }
     this.#warned = reason
   }
@@ -336,7 +336,7 @@ async function load(
   const authorities = await loadAuthorities(value, disk)
   const asks = clientCertificatesOf(settings, listener, protocol)
   if (asks !== 'none' && authorities === undefined) {
-    const what = `ssl.client.auth=${asks} needs the authorities of the clients`
+    const what = `ssl.client.auth=${asks} requires the CAs that sign client certificates`
     throw new KeyStoreError(`${what}: set ssl.truststore.location`)
   }
   const ciphers = opensslCiphers(value('ssl.cipher.suites'))
@@ -359,7 +359,7 @@ async function loadIdentity(value: ReadValue, disk: Disk): Promise<KeyStoreIdent
   const chain = value('ssl.keystore.certificate.chain')
   const keyPassword = value('ssl.key.password')
   if (path !== null && (key ?? chain) !== null)
-    throw new KeyStoreError('ssl.keystore.location and ssl.keystore.key are both set: leave out one of them')
+    throw new KeyStoreError('ssl.keystore.location and ssl.keystore.key are both set: remove one of them')
   if (path !== null) {
     return readKeyStoreFile('ssl.keystore.location', path, disk, value('ssl.keystore.type'), file =>
       readIdentity(file, value('ssl.keystore.password'), keyPassword),
@@ -367,7 +367,7 @@ async function loadIdentity(value: ReadValue, disk: Disk): Promise<KeyStoreIdent
   }
   if (key === null || chain === null)
     throw new KeyStoreError(
-      'there is no certificate: set ssl.keystore.location, or loggerhead.certificates.source to acme or cluster',
+      'no certificate is configured: set ssl.keystore.location, or set loggerhead.certificates.source to acme or cluster',
     )
   return explained('ssl.keystore.key', () => parseIdentity(key, chain, keyPassword))
 }
@@ -397,12 +397,12 @@ export async function readKeyStoreFile<T>(
     file = await readWhole(disk, path, STORE_BYTES_MAX)
   } catch (error) {
     if (findPermissionAdvice(error)) throw new KeyStoreError(`${place} ${unreadableText(error)}`)
-    throw new KeyStoreError(`${place}: ${hasCode(error, 'ENOENT') ? 'there is no such file' : error}`)
+    throw new KeyStoreError(`${place}: ${hasCode(error, 'ENOENT') ? 'the file does not exist' : error}`)
   }
   return explained(place, () => {
     const isPem = file.includes('-----BEGIN ')
     if (type.toUpperCase() === (isPem ? 'PKCS12' : 'PEM'))
-      throw new KeyStoreError(`it does not have the format ${type}`)
+      throw new KeyStoreError(`it is not in ${type} format`)
     return read(file)
   })
 }
@@ -444,7 +444,7 @@ function versionsOf(
   )
   if (allowed.length === 0)
     throw new KeyStoreError(
-      'ssl.enabled.protocols, ssl.protocol and ssl.cipher.suites leave no version of TLS',
+      'ssl.enabled.protocols, ssl.protocol and ssl.cipher.suites together allow no TLS version',
     )
   return { oldest: allowed[0]!, newest: allowed.at(-1)! }
 }

@@ -78,7 +78,7 @@ test('the warnings and the full disk of a node that is only a controller are rep
       await cluster.pause(3_000)
       const { warnings, fullDisks, survives } = await readHealth(cluster.client)
       expect(warnings.join()).toMatch(
-        /disk space on controller 3.*on controller 3: this node lacks the store/,
+        /disk space on controller 3.*on controller 3: this node is not configured with the cluster's object store/,
       )
       expect([fullDisks, survives?.failures]).toEqual([[{ broker: 3, directory: '/data' }], 0])
     },

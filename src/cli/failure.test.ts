@@ -28,7 +28,7 @@ test.each([
 
 test.skipIf(!process.getuid)('names the user id and a remedy if a permission is missing', () => {
   const error = Object.assign(new Error(), { code: 'EACCES', syscall: 'open', path: '/data/.lock' })
-  const advice = `user id ${process.getuid!()}. Give that user access (chown -R ${process.getuid!()} PATH`
+  const advice = `user ID ${process.getuid!()}. Grant that user access (chown -R ${process.getuid!()} PATH`
   expect(cliFailureOf(error).lines).toEqual([expect.stringMatching(/^no permission for .data..lock: /)])
   expect(cliFailureOf(error).lines[0]).toContain(advice)
   expect(unreadableText(error)).toContain(advice)

@@ -422,7 +422,7 @@ export class Cluster {
       () => led,
       error => {
         const fields = { event: 'partition-not-opened', topic: topic.name, error: String(error) }
-        this.#options.logger.error(fields, `a partition of ${topic.name} cannot be opened: ${error}`)
+        this.#options.logger.error(fields, `cannot open a partition of ${topic.name}: ${error}`)
         throw error
       },
     )

@@ -120,7 +120,7 @@ describe.each([
 
   describe.each([
     ['low', OBSOLETE_BUILD, /cannot start.*loggerhead cluster upgrade/],
-    ['high', NEXT_BUILD, /cannot start.*Start a newer version/],
+    ['high', NEXT_BUILD, /cannot start.*Upgrade it to the version/],
   ])('whose feature level is too %s', (_, levels, remedy) => {
     test.each(Object.entries(ENDINGS))('is refused after %s, and no file changes', (_, end) =>
       play(brokers, levels, async cluster => {

@@ -74,7 +74,7 @@ export async function retryAtLeader<Output>(
       await pause(clock, backoffMs(retries, policy.backoff ?? BACKOFF), 'await-leader')
   }
   if (mayBeApplied)
-    throw new CallError('REQUEST_TIMED_OUT', `the leader of ${subject} has not answered`, 'unknown', failure)
+    throw new CallError('REQUEST_TIMED_OUT', `the leader of ${subject} did not respond`, 'unknown', failure)
   throw new CallError(
     'LEADER_NOT_AVAILABLE',
     `${subject} has no leader that this broker can reach`,

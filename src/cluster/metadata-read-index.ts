@@ -26,7 +26,7 @@ export function openMetadataReadIndex(
     // A new controller may not have replayed the last changes of the one before it.
     await log.whenReplayed(log.replica.majorityEnd)
   })
-  const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
+  const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller did not respond')
   const ask = coalesced(() => {
     const replayed = node.peers.callController(readIndexMethod, undefined, { timeoutMs: TIMEOUT_MS })
     return withTimeout(clock, TIMEOUT_MS, replayed, late, 'metadata-read-index')

@@ -177,7 +177,7 @@ test('a node that is being filled says so on all its endpoints, and serves clien
     cluster.logger = logger
     await world.startEmpty(3)
     await cluster.pause(10_000)
-    expect(world.reasons(3)).toBe('this node is catching up in 1 partition (t-0)')
+    expect(world.reasons(3)).toBe('this node is catching up on 1 partition (t-0)')
     expect(lines).toContain(`info not-ready: not ready yet: ${world.reasons(3)}`)
     expect(await statuses()).toEqual([503, 503, 200, 200])
     expect(await cluster.createTopic('new', [ALL], 3)).toMatchObject({ errorCode: 0 })
@@ -292,7 +292,9 @@ test.each<[string, number[], (world: Story) => Promise<unknown>]>([
   Story.play([brokers], async world => {
     await world.startEmpty(3)
     await world.cluster.pause(10_000)
-    expect(world.reasons(3)).toMatch(/^this node has lost its copy of 1 partition \(t-0\), and no leader/)
+    expect(world.reasons(3)).toMatch(
+      /^this node has lost its replica of 1 partition \(t-0\), and there is no leader/,
+    )
     expect(world.reasons(3)).toContain(IGNORE_LOST)
     expect([world.reasons(1), world.reasons(2)]).toEqual(['', ''])
     await remedy(world)
@@ -309,7 +311,7 @@ test('a node that has lost its copy becomes ready when the brokers with the othe
     cluster.hosts.get(3)!.loseFolder('/data/t-0')
     await cluster.start(3)
     await cluster.pause(10_000)
-    expect(world.reasons(3)).toContain('Start the brokers that have the other copies')
+    expect(world.reasons(3)).toContain('Start the brokers that hold the other replicas')
     await cluster.start(2)
     await world.untilReady(3)
     expect(await entriesOf(world.on(3))).toHaveLength(1)
@@ -371,7 +373,7 @@ test('a node that is still being filled does not count for the majority that rem
     await world.startEmpty(3)
     await world.cluster.pause(3_000)
     await world.broker(2).close()
-    expect(lines.join()).toContain('takes the majority away from 1 partition (t-0).')
+    expect(lines.join()).toContain('leaves 1 partition (t-0) without a majority.')
   }))
 
 test.each<

@@ -60,7 +60,7 @@ export class Readiness {
   readonly #ready = Promise.withResolvers<void>()
   /** The number of partitions of each topic at the start. The node cannot have lost newer ones. */
   readonly #partitionCounts = new Map<string, number>()
-  #reason: string | undefined = 'the partitions of this node are being checked'
+  #reason: string | undefined = "checking this node's partitions"
   #isStuck = false
   #stuckMs = 0
   #timer: Timer | undefined
@@ -132,7 +132,7 @@ export class Readiness {
     const { cluster } = this.#options
     const { replica } = cluster.metadataLog
     // To a node that is cut off, all partitions seem to have no leader.
-    if (cluster.controllerId < 0) return 'this node knows no controller, so its metadata may be old'
+    if (cluster.controllerId < 0) return 'this node cannot find a controller, so its metadata may be stale'
     const isMember = !replica.isSuspended && hasIntendedRole(replica, cluster.metadata)
     return isMember ? undefined : 'this node does not vote on the metadata yet'
   }
@@ -207,10 +207,11 @@ export function replicaRoleOf(
 function describe({ lagging, leaderless, lost }: Waiting): string | undefined {
   if (lost.count > 0)
     return (
-      `this node has lost its copy of ${lost}, and no leader can send it again. ` +
-      'Start the brokers that have the other copies. If they are lost for good, run: loggerhead cluster recover (with --empty if no copy is left). ' +
-      `To be ready without these records, set ${IGNORE_LOST} to true`
+      `this node has lost its replica of ${lost}, and there is no leader to rebuild it from. Start the ` +
+      'brokers that hold the other replicas. If they are permanently lost, run: loggerhead cluster ' +
+      'recover (with --empty if no replica remains). To become ready without these records, set ' +
+      `${IGNORE_LOST} to true`
     )
-  if (lagging.count > 0) return `this node is catching up in ${lagging}`
-  return leaderless.count > 0 ? `this node waits for an election in ${leaderless}` : undefined
+  if (lagging.count > 0) return `this node is catching up on ${lagging}`
+  return leaderless.count > 0 ? `this node is waiting for a leader election in ${leaderless}` : undefined
 }

@@ -119,13 +119,13 @@ export function requireFittingFolders(
 ): void {
   if (isGrowing && quorum?.mayFound === false)
     throw new DataFolderError(
-      `${root} has the data of a single broker, which cannot join another cluster. To join, start this node with an empty folder (log.dirs). To begin a cluster with this data, list this node in controller.quorum.voters.`,
+      `${root} contains the data of a single broker, which cannot join another cluster. To join, start this node with an empty directory (log.dirs). To create a cluster from this data, list this node in controller.quorum.voters.`,
     )
   if (hasRole(registration, NodeRole.BROKER)) return
   const used = directories.find(({ replicas }) => [...replicas].some(({ topic }) => topic !== METADATA_TOPIC))
   if (used)
     throw new DataFolderError(
-      `${used.root} has partitions, but process.roles is controller. Start this node with the role broker too, or as a new node with an empty folder (log.dirs).`,
+      `${used.root} contains partitions, but process.roles is controller. Add the broker role to this node, or start it as a new node with an empty directory (log.dirs).`,
     )
 }
 

@@ -275,7 +275,7 @@ describe('on a disk that ignores case', () => {
     await append(world.cluster.partitions.require('orders', 0), 'mine')
     expect(await create(world, 'Orders')).toMatchObject({
       error: 'INVALID_TOPIC_EXCEPTION',
-      message: expect.stringMatching(/collides with existing topic: orders.*ignores case/),
+      message: expect.stringMatching(/collides with existing topic: orders.*case-insensitive/),
     })
     expect(await create(world, '__Cluster_Metadata')).toMatchObject({ error: 'INVALID_TOPIC_EXCEPTION' })
     expect([...world.cluster.metadata.topics].map(({ name }) => name)).toEqual(['orders'])
@@ -322,7 +322,9 @@ describe('on a disk that ignores case', () => {
     const world = await open(await copied(order, written))
     const [kept, refused] = written.includes('Orders') ? ['Orders', 'orders'] : ['orders', 'Orders']
     expect(await values(world, kept!)).toEqual([kept])
-    await expect(append(world.cluster.partitions.require(refused!, 0), 'x')).rejects.toThrow(/ignores case/)
+    await expect(append(world.cluster.partitions.require(refused!, 0), 'x')).rejects.toThrow(
+      /case-insensitive/,
+    )
     await world.cluster.admin.deleteTopic(world.cluster.metadata.findTopic(refused!)!)
     await world.directory.close()
     const again = await open(world.disk.crash())

@@ -76,7 +76,7 @@ export class CoordinatorStandby {
         followed.store = undefined // it is opened again in the next round
         this.#task.countFailure()
         const fields = { partition: partitionIndex, err: error }
-        const text = `the ${kind} of another broker cannot be followed at the moment`
+        const text = `cannot update the standby copy of another broker's ${kind} at the moment`
         logger.limited(`standby ${kind}`, fields, text)
       })
       await followed.work

@@ -534,7 +534,7 @@ export class GroupCoordinator {
 
   #warnIfRestored(group: string, topic: string, partition: number): void {
     if (!this.#topics.isRecentlyRestored(topic, partition, this.#clock.wall())) return
-    const text = `the group ${JSON.stringify(group)} has no offset in ${topic}-${partition} after a restore, so auto.offset.reset=latest skips the records there. Unless the group is new, place it with loggerhead group seek`
+    const text = `group ${JSON.stringify(group)} has no offset for ${topic}-${partition} after a restore, so auto.offset.reset=latest skips the records there. Unless the group is new, set its offset with loggerhead group seek`
     this.#logger.limited('unplaced group', { event: 'group-unplaced', group, topic, partition }, text)
   }
 

@@ -185,8 +185,8 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
 }
 
 const UNDECODABLE =
-  'coordinator could not be loaded, because its log has a record that this version cannot decode; ' +
-  'serve the folder with the broker that wrote it. loggerhead dump shows the record'
+  'coordinator could not be loaded, because its log contains a record that this version cannot decode; ' +
+  'serve the directory with the broker that wrote it. loggerhead dump shows the record'
 const RELOAD_DELAY_MS = 1_000
 /**
  * Maximum number of logs that are read at the same time. For each of these logs, some records are in memory.

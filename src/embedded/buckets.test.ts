@@ -100,7 +100,7 @@ test('faults fail, drop and delay the requests that they name', async () => {
   await late
   expect(() => faults.error('PutObject', 'NOT_CONTROLLER' as never)).toThrow('only InternalError')
   expect(() => faults.delay('PutObject', 1, { topic: 't' })).toThrow('has no topic')
-  expect(() => faults.delay('Produce', 1, { bucket: Bucket })).toThrow('no operation of S3')
+  expect(() => faults.delay('Produce', 1, { bucket: Bucket })).toThrow('not an S3 operation')
 })
 
 test('faults name only operations and errors that the object store has', () => {

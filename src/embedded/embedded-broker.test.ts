@@ -53,7 +53,7 @@ describe('topics', () => {
 
   test('from the options prevent the start if they are invalid', async () => {
     await expect(createBroker({ topics: ['good', 'a/b'] })).rejects.toThrow(
-      'topic a/b: a topic name consists of',
+      'topic a/b: a topic name can contain only',
     )
   })
 
@@ -201,8 +201,10 @@ describe('records', () => {
   test('are refused if a part of them would be lost', async () => {
     const { broker } = await startLiveBroker({ topics: ['t'] })
     for (const value of [Number.NaN, new Map([[1, 2]]), new ArrayBuffer(1), Int16Array.of(1), () => {}])
-      await expect(broker.produce('t', { value })).rejects.toThrow('something that JSON can represent')
-    await expect(broker.produce('t', { total: 5 } as never)).rejects.toThrow('total is no option of a record')
+      await expect(broker.produce('t', { value })).rejects.toThrow('a JSON-serializable value')
+    await expect(broker.produce('t', { total: 5 } as never)).rejects.toThrow(
+      'total is not an option of a record',
+    )
     await expect(broker.produce('t', 'tea' as never)).rejects.toThrow('a record is "tea", but must be')
   })
 
@@ -274,7 +276,7 @@ test('a damaged partition refuses records with the reason', async () => {
   await first.broker.close()
   await truncate(join(dataDir, 'orders-0', '00000000000000000000.log'), 20)
   const { broker } = await startLiveBroker({ dataDir })
-  await expect(broker.produce('orders', [{ value: 'c' }])).rejects.toThrow('is damaged at position')
+  await expect(broker.produce('orders', [{ value: 'c' }])).rejects.toThrow('is corrupt at position')
 })
 
 test('appends records to a topic that a client is just creating', async () => {

@@ -214,7 +214,7 @@ describe('a cluster', () => {
   test('refuses what it does not know', async () => {
     const misspelled = { node: 3 } as ClusterOptions
     await expect(createCluster(misspelled)).rejects.toThrow(
-      'node is no option of createCluster, did you mean nodes?',
+      'node is not an option of createCluster, did you mean nodes?',
     )
     await expect(createCluster({ nodes: 1 })).rejects.toThrow(
       'nodes is 1, but must be a whole number from 2 to 9',

@@ -51,8 +51,8 @@ test('a request that the release lacks closes the connection, and the log says w
   await expect(client.request(Metadata, 12, { topics: [] })).rejects.toThrow('closed the connection')
   await expect((await connect(broker)).request(ConsumerGroupHeartbeat, 0, join)).rejects.toThrow('closed')
   expect(lines).toMatchObject([
-    { reason: 'Kafka 2.8 (loggerhead.kafka.version) has no version 12 of Metadata' },
-    { reason: 'Kafka 2.8 (loggerhead.kafka.version) has no ConsumerGroupHeartbeat' },
+    { reason: 'Kafka 2.8 (loggerhead.kafka.version) does not support version 12 of Metadata' },
+    { reason: 'Kafka 2.8 (loggerhead.kafka.version) does not support ConsumerGroupHeartbeat' },
   ])
 })
 

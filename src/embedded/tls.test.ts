@@ -26,7 +26,7 @@ test('clients connect to a broker with TLS, and trust its authority', async () =
   await using broker = await createBroker({ tls: true })
   expect(await countBrokers(broker.address, broker.authority)).toBe(1)
   await using other = await createBroker({ tls: true })
-  await expect(countBrokers(broker.address, other.authority)).rejects.toThrow(/authority/)
+  await expect(countBrokers(broker.address, other.authority)).rejects.toThrow(/trusted CA/)
 })
 
 test('the brokers of a cluster have the same authority', async () => {

@@ -65,13 +65,17 @@ describe('tagged fields', () => {
     const decoded = decode(Sample, 2, hex(`${body} 03 01 02 02 65 09 01 ff 00 06 00000004 01 00`))
     expect(decoded).toMatchObject({ extra: 'e', more: { a: 4, list: [] } })
     expect(() => decode(Sample, 2, hex(`${body} 02 01 02 02 65 01 02 02 65`))).toThrow(
-      'tagged field 1 comes twice',
+      'tagged field 1 appears twice',
     )
   })
 
   test('must have their announced size', () => {
-    expect(() => decode(Sample, 2, hex(`${body} 01 01 03 02 65 00`))).toThrow('not as long as it says')
-    expect(() => decode(Sample, 2, hex(`${body} 01 01 01 02 65`))).toThrow('not as long as it says')
+    expect(() => decode(Sample, 2, hex(`${body} 01 01 03 02 65 00`))).toThrow(
+      'does not have its declared length',
+    )
+    expect(() => decode(Sample, 2, hex(`${body} 01 01 01 02 65`))).toThrow(
+      'does not have its declared length',
+    )
   })
 })
 
@@ -84,7 +88,7 @@ test('an unknown version is refused with UNSUPPORTED_VERSION', () => {
     expect(() => decoderOf(Sample, version)).toThrow(KafkaError)
   }
   expect(() => encode(Produce.request, 2, {} as never)).toThrow(
-    'ProduceRequest has no version 2, only 3 to 13',
+    'ProduceRequest does not support version 2, only 3 to 13',
   )
 })
 

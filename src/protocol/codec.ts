@@ -90,6 +90,9 @@ function requireVersion(message: AnyMessage, version: number): void {
   const [first, last] = message.versions
   if (!Number.isInteger(version) || version < first || version > last) {
     const range = first === last ? `${first}` : `${first} to ${last}`
-    throw new KafkaError('UNSUPPORTED_VERSION', `${message.name} has no version ${version}, only ${range}`)
+    throw new KafkaError(
+      'UNSUPPORTED_VERSION',
+      `${message.name} does not support version ${version}, only ${range}`,
+    )
   }
 }

@@ -230,9 +230,9 @@ test('lz4: an empty block and bytes after the frame are refused', () => {
   // The lz4 library would take an empty block for the end of the frame, and ignore all bytes after the end of
   // the frame. So our code must refuse both.
   const stored = lz4Frame(0x40, [Buffer.alloc(0), Buffer.from('a')])
-  expect(() => decompress(Compression.lz4, stored)).toThrow('without content')
+  expect(() => decompress(Compression.lz4, stored)).toThrow('a block is empty')
   const compressed = Buffer.from('04224d186040820100000000010000800061', 'hex')
-  expect(() => decompress(Compression.lz4, compressed)).toThrow('without content')
+  expect(() => decompress(Compression.lz4, compressed)).toThrow('a block is empty')
   const frame = compress(Compression.lz4, text)
   expect(() => decompress(Compression.lz4, Buffer.concat([frame, frame]))).toThrow('does not end')
   expect(errorOf(() => decompress(Compression.lz4, Buffer.alloc(0)))).toBe('INVALID_RECORD')
@@ -247,10 +247,10 @@ test('lz4: frames have the same layout as those of the Java client', () => {
 
 test('snappy: wrong sizes are refused before anything is allocated', () => {
   const huge = Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0])
-  expect(() => decompress(Compression.snappy, huge)).toThrow('announces 4294967295 bytes')
+  expect(() => decompress(Compression.snappy, huge)).toThrow('declares 4294967295 bytes')
   const blocks = Array(200).fill(Buffer.from([0, 0, 0, 5, 0x80, 0x80, 0x80, 1, 0]))
   const framed = Buffer.concat([compress(Compression.snappy, Buffer.alloc(0)), ...blocks])
-  expect(() => decompress(Compression.snappy, framed)).toThrow(`announces ${200 * 2 ** 21} bytes`)
+  expect(() => decompress(Compression.snappy, framed)).toThrow(`declares ${200 * 2 ** 21} bytes`)
   expect(() => decompress(Compression.snappy, Buffer.from([5, 0, 7]))).toThrow(
     'expected 5 decompressed bytes but got 1',
   )

@@ -146,7 +146,7 @@ const CODECS: readonly Codec[] = [
     },
     requirePortable(bytes, output) {
       if (hadTrailingBytes.has(output) || !isOneGzipMember(bytes, output.length, hasContent))
-        throw new KafkaError('INVALID_RECORD', 'gzip: a batch must be exactly one member')
+        throw new KafkaError('INVALID_RECORD', 'gzip: a batch must contain exactly one member')
       if (hasLongGzipText(bytes))
         throw new KafkaError('INVALID_RECORD', 'gzip: the name or comment is too long')
     },

@@ -110,11 +110,11 @@ describe('an impossible size', () => {
   test.each([
     ['ffffffff', 'frame of -1 bytes'],
     ['80000000', 'frame of -2147483648 bytes'],
-    ['00000000', 'frame of 0 bytes: the shortest request has 8'],
+    ['00000000', 'frame of 0 bytes: the minimum request size is 8'],
     ['00000007', 'frame of 7 bytes'],
-    ['7fffffff', 'frame of 2147483647 bytes: at most 104857600 are allowed'],
-    ['06400001', 'frame of 104857601 bytes: at most 104857600 are allowed'],
-    ['16030100', 'this looks like TLS, not like Kafka'],
+    ['7fffffff', 'frame of 2147483647 bytes: the maximum is 104857600'],
+    ['06400001', 'frame of 104857601 bytes: the maximum is 104857600'],
+    ['16030100', 'this looks like TLS, not the Kafka protocol'],
     ['15030100', 'this looks like TLS'],
     [Buffer.from('GET ').toString('hex'), 'this looks like HTTP'],
     [Buffer.from('POST').toString('hex'), 'this looks like HTTP'],
@@ -140,7 +140,7 @@ describe('an impossible size', () => {
 
 test('the limit can be raised when the client has logged in', () => {
   const { into, frames } = assembler({ max: 100 })
-  expect(() => assembler({ max: 100 }).into.push(framed(Buffer.alloc(101)))).toThrow('at most 100')
+  expect(() => assembler({ max: 100 }).into.push(framed(Buffer.alloc(101)))).toThrow('the maximum is 100')
   into.frameBytesMax = 200
   into.push(framed(Buffer.alloc(101)))
   expect(frames).toHaveLength(1)

@@ -302,7 +302,7 @@ function foreignProtocol(size: number): string | undefined {
 
 function reasonAgainst(size: number, frameBytesMax: number): string {
   const protocol = foreignProtocol(size)
-  if (protocol) return `this looks like ${protocol}, not like Kafka`
-  if (size < FRAME_BYTES_MIN) return `frame of ${size} bytes: the shortest request has ${FRAME_BYTES_MIN}`
-  return `frame of ${size} bytes: at most ${frameBytesMax} are allowed`
+  if (protocol) return `this looks like ${protocol}, not the Kafka protocol`
+  if (size < FRAME_BYTES_MIN) return `frame of ${size} bytes: the minimum request size is ${FRAME_BYTES_MIN}`
+  return `frame of ${size} bytes: the maximum is ${frameBytesMax}`
 }

@@ -74,12 +74,12 @@ function millisecondsOf(timestamp: number): number {
   const ms = Number(timestamp)
   return Number.isSafeInteger(ms)
     ? ms
-    : rejectArgument('timestamp', timestamp, 'whole milliseconds since 1970')
+    : rejectArgument('timestamp', timestamp, 'an integer number of milliseconds since 1970')
 }
 
 function encodeValue(value: NewRecord['value']): Buffer | null {
   if (value == null) return null
-  const expected = 'a string, a Uint8Array, or something that JSON can represent'
+  const expected = 'a string, a Uint8Array or a JSON-serializable value'
   if (typeof value === 'string' || ArrayBuffer.isView(value))
     return requireBytes(value as Bytes, 'value', expected)
   const json = typeof value === 'bigint' ? undefined : JSON.stringify(value)

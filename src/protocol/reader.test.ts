@@ -33,7 +33,7 @@ describe('numbers', () => {
   })
 
   test('a truncated number is refused with the number of bytes that remain', () => {
-    expect(() => over('0000').int32('acks')).toThrow('acks: needs 4 bytes, 2 remain (at byte 0)')
+    expect(() => over('0000').int32('acks')).toThrow('acks: expected 4 bytes, but only 2 remain (at byte 0)')
     for (const read of [
       'int8',
       'int16',
@@ -59,7 +59,7 @@ describe('varints', () => {
   test('of more than 32 bits, more than 5 bytes, or without an end are refused', () => {
     expect(() => over('ffffffff1f').unsignedVarint()).toThrow('more than 32 bits')
     expect(() => over('8080808080 01').unsignedVarint()).toThrow('varint')
-    expect(() => over('80').unsignedVarint()).toThrow('needs 1 bytes')
+    expect(() => over('80').unsignedVarint()).toThrow('expected 1 bytes')
   })
 })
 
@@ -97,7 +97,7 @@ describe('strings', () => {
 
   test('a length below −1, beyond the end or beyond Kafka’s 32767 is refused', () => {
     expect(() => over('fffe').nullableString()).toThrow('length -2')
-    expect(() => over('0005 6162').string()).toThrow('needs 5 bytes, 2 remain')
+    expect(() => over('0005 6162').string()).toThrow('expected 5 bytes, but only 2 remain')
     const long = Buffer.concat([Buffer.from('818002', 'hex'), Buffer.alloc(32768, 97)])
     expect(() => new Reader(long).compactString()).toThrow('string of 32768 bytes')
   })
@@ -116,8 +116,8 @@ describe('bytes and records', () => {
   })
 
   test('a length beyond the end of the frame is refused without an allocation', () => {
-    expect(() => over('7fffffff').bytes()).toThrow('needs 2147483647 bytes, 0 remain')
-    expect(() => over('ffffffff0f').compactRecords()).toThrow('needs 4294967294 bytes, 0 remain')
+    expect(() => over('7fffffff').bytes()).toThrow('expected 2147483647 bytes, but only 0 remain')
+    expect(() => over('ffffffff0f').compactRecords()).toThrow('expected 4294967294 bytes, but only 0 remain')
     expect(() => over('fffffffe').nullableRecords()).toThrow('length -2')
   })
 })
@@ -149,7 +149,7 @@ describe('array counts', () => {
 
   test('are limited by the memory that the elements would need', () => {
     const reader = new Reader(Buffer.concat([Buffer.from('00015f90', 'hex'), Buffer.alloc(100_000)]))
-    expect(() => reader.arrayLength(1, 100)).toThrow('more elements than its size warrants')
+    expect(() => reader.arrayLength(1, 100)).toThrow('too many elements for the size of the message')
   })
 })
 
@@ -174,7 +174,7 @@ describe('tagged fields', () => {
   })
 
   test('one that extends past the end is refused', () => {
-    expect(() => over('01 00 05 aabb').skipTags()).toThrow('needs 5 bytes, 2 remain')
+    expect(() => over('01 00 05 aabb').skipTags()).toThrow('expected 5 bytes, but only 2 remain')
   })
 })
 

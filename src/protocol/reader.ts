@@ -326,8 +326,8 @@ export class Reader {
    * that has already occurred.
    */
   finishTag(tag: number, end: number, seen: number, what = ''): void {
-    if (this.position !== end) this.fail(what, `tagged field ${tag} is not as long as it says`, 0)
-    if (seen & (1 << tag)) this.fail(what, `tagged field ${tag} comes twice`, 0)
+    if (this.position !== end) this.fail(what, `tagged field ${tag} does not have its declared length`, 0)
+    if (seen & (1 << tag)) this.fail(what, `tagged field ${tag} appears twice`, 0)
   }
 
   /**
@@ -403,7 +403,7 @@ export class Reader {
 
   #failLimit(what: string): never {
     if (this.#elementsLeft >= 0)
-      throw new DecodeError(what, 'more elements than its size warrants', this.position)
+      throw new DecodeError(what, 'too many elements for the size of the message', this.position)
     const reason = `more than ${this.#limits.elementsMax} elements in a message`
     throw new DecodeError(what, reason, this.position, 'loggerhead.request.elements.max')
   }
@@ -430,6 +430,6 @@ export class Reader {
   }
 
   #failShort(size: number, what: string): never {
-    this.fail(what, `needs ${size} bytes, ${this.remaining} remain`, 0)
+    this.fail(what, `expected ${size} bytes, but only ${this.remaining} remain`, 0)
   }
 }

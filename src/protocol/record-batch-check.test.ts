@@ -149,7 +149,7 @@ test('a compacted topic refuses records without keys, compressed or not', () => 
   const keyless = [{ key: 'a' }, { value: 'b' }]
   for (const compression of ['none', 'zstd'] as const) {
     expect(() => prove(buildBatch(keyless, { compression }), compacted)).toThrow(
-      '1 of 2 records are invalid. Record 1: a compacted topic needs',
+      '1 of 2 records are invalid. Record 1: a compacted topic requires',
     )
     expect(prove(buildBatch([{ key: '' }], { compression }), compacted)).toBe(-1)
   }

@@ -71,14 +71,15 @@ const ATTRIBUTE_BITS_KNOWN = 0x7f
  */
 export function findCorruption(buffer: Buffer, at: number, end: number): string | undefined {
   const available = end - at
-  if (available < BATCH_LENGTH_END) return `${available} bytes are too few for a batch`
+  if (available < BATCH_LENGTH_END) return `${available} bytes is too short for a batch`
   const length = buffer.readInt32BE(at + BATCH_LENGTH_AT)
-  if (length > available - BATCH_LENGTH_END) return `batch of ${length} bytes is cut off after ${available}`
+  if (length > available - BATCH_LENGTH_END) return `batch of ${length} bytes is truncated after ${available}`
   if (length > MAGIC_AT - BATCH_LENGTH_END) {
     const magic = magicOf(buffer, at)
     if (magic !== BATCH_MAGIC) return `magic ${magic} instead of ${BATCH_MAGIC}`
   }
-  if (length < BATCH_HEADER_BYTES - BATCH_LENGTH_END) return `batch length ${length} is less than a header's`
+  if (length < BATCH_HEADER_BYTES - BATCH_LENGTH_END)
+    return `batch length ${length} is shorter than a batch header`
   const crc = computeCrc(buffer, at)
   if (crc !== crcOf(buffer, at)) return `CRC ${hex(crcOf(buffer, at))} in the header, ${hex(crc)} computed`
   return undefined
@@ -100,7 +101,7 @@ export function checkBatch(buffer: Buffer, at: number, end: number, rules: Batch
     throw new LimitError(
       'message.max.bytes',
       'MESSAGE_TOO_LARGE',
-      `batch of ${bytes} bytes, allowed are ${rules.batchBytesMax}`,
+      `batch of ${bytes} bytes exceeds the limit of ${rules.batchBytesMax}`,
     )
   }
   checkAttributes(buffer, at)
@@ -178,7 +179,10 @@ export class RecordValidator {
       }
     }
     if (!cursor.isAtEnd)
-      throw new KafkaError('INVALID_RECORD', `batch holds more than its ${this.#count} records`)
+      throw new KafkaError(
+        'INVALID_RECORD',
+        `batch contains more than the ${this.#count} records it declares`,
+      )
     if (!this.#invalid) return true
     const { listed, count, hasUntimely } = this.#invalid
     throw new InvalidRecordsError(
@@ -197,8 +201,8 @@ export class RecordValidator {
     if (++invalid.count <= DESCRIBED_MAX) {
       const reason =
         timestamp === undefined
-          ? 'a compacted topic needs a key for each record'
-          : `timestamp ${timestamp} is out of range; the broker's clock says ${nowMs}`
+          ? 'a compacted topic requires a key on every record'
+          : `timestamp ${timestamp} is out of range; the broker's time is ${nowMs}`
       invalid.listed.push({ batchIndex, reason })
     } else if (invalid.count <= Math.min(LISTED_MAX, this.#batchBytes / LISTED_BYTES)) {
       invalid.listed.push({ batchIndex, reason: null })
@@ -212,7 +216,7 @@ function requireRecordFits(cursor: RecordCursor, start: number, bytesMax: number
   while (cursor.bytes[bodyAt - 1]! >= 0x80) bodyAt++
   const bytes = cursor.position - bodyAt
   if (bytes <= bytesMax) return
-  const text = `a record has ${bytes} bytes after decompression, allowed are ${bytesMax}`
+  const text = `a record is ${bytes} bytes after decompression, which exceeds the limit of ${bytesMax}`
   throw new LimitError('max.decompressed.message.bytes', 'INVALID_RECORD', text)
 }
 
@@ -225,7 +229,7 @@ function refuseIncomplete(buffer: Buffer, at: number, end: number): void {
   const magic = available > MAGIC_AT ? magicOf(buffer, at) : BATCH_MAGIC
   if (magic < 0 || magic > BATCH_MAGIC) throw new KafkaError('CORRUPT_MESSAGE', `magic ${magic}`)
   if (available < BATCH_LENGTH_END || batchBytesOf(buffer, at) > available) {
-    throw new KafkaError('INVALID_RECORD', `no whole record batch in ${available} bytes`)
+    throw new KafkaError('INVALID_RECORD', `no complete record batch in ${available} bytes`)
   }
   if (magic === 0 || magic === 1) {
     throw new KafkaError('INVALID_RECORD', `magic ${magic}: only record batches with magic 2 are accepted`)
@@ -260,7 +264,7 @@ function checkOffsets(buffer: Buffer, at: number): void {
   if (lastOffsetDelta !== count - 1) {
     throw new KafkaError(
       'INVALID_RECORD',
-      `last offset delta ${lastOffsetDelta} does not fit ${count} records`,
+      `last offset delta ${lastOffsetDelta} does not match ${count} records`,
     )
   }
   const baseOffset = baseOffsetOf(buffer, at)

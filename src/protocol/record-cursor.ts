@@ -102,7 +102,8 @@ export class RecordCursor {
     }
     const length = unzigzag(zigzag)
     const end = at + length
-    if (length < 0 || end > this.#end) this.#fail(`its length of ${length} bytes reaches past the batch`)
+    if (length < 0 || end > this.#end)
+      this.#fail(`its length of ${length} bytes extends past the end of the batch`)
     zigzag = bytes[at + 1]!
     at += 2
     if (zigzag < 0x80) {
@@ -151,7 +152,7 @@ export class RecordCursor {
       at = end
     } else if (headerCount > 0) at = this.#skipHeaders(headerCount, at, end)
     if (keyBytes < -1 || valueBytes < -1 || headerCount < 0) this.#fail('a length or count is negative')
-    if (at !== end) this.#fail('its parts do not fill its length')
+    if (at !== end) this.#fail('its fields do not add up to its length')
     this.#position = end
   }
 
@@ -161,7 +162,7 @@ export class RecordCursor {
     this.#uncheckedAt = this.#skipHeaders(count, this.#uncheckedAt, this.#position)
     this.uncheckedHeaders -= count
     if (this.uncheckedHeaders === 0 && this.#uncheckedAt !== this.#position)
-      this.#fail('its parts do not fill its length')
+      this.#fail('its fields do not add up to its length')
     return count
   }
 

@@ -146,7 +146,7 @@ export function* iterateRecords(
     yield currentRecord(batch)
   }
   if (!batch.cursor.isAtEnd)
-    throw new KafkaError('INVALID_RECORD', `batch holds more than ${batch.count} records`)
+    throw new KafkaError('INVALID_RECORD', `batch contains more than ${batch.count} records`)
 }
 
 export function readRecords(

@@ -140,7 +140,7 @@ export class Authorizer {
     this.#logger.limited(
       `access-denied ${user} ${type}`,
       { event: 'access-denied', user, client: host, operation: what, resourceType: type, resource },
-      `${user} has no right to ${what} on ${type} ${resource}`,
+      `${user} does not have ${what} permission on ${type} ${resource}`,
     )
   }
 

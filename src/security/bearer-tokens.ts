@@ -74,10 +74,10 @@ function claimOptions({ audiences, issuer, clockSkewSeconds }: JwtRules, clock: 
 function loginOf(claims: Jose.JWTPayload, { nameClaim, scopeClaim, clockSkewSeconds }: JwtRules): Login {
   const user = claims[nameClaim]
   if (typeof user !== 'string' || user.trim() === '')
-    throw new TokenError(`the claim ${nameClaim} has no name`)
+    throw new TokenError(`the claim ${nameClaim} does not contain a user name`)
   const scopes = [claims[scopeClaim] ?? []].flat()
   if (!scopes.every(scope => typeof scope === 'string' && scope.trim() !== ''))
-    throw new TokenError(`the claim ${scopeClaim} is neither a text nor a list of texts`)
+    throw new TokenError(`the claim ${scopeClaim} is neither a string nor a list of strings`)
   const expiresAt = (claims.exp! + clockSkewSeconds) * 1_000
   return { user, expiresAt: Math.min(Math.floor(expiresAt), Number.MAX_SAFE_INTEGER) }
 }

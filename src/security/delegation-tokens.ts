@@ -48,13 +48,16 @@ export class DelegationTokens {
   limitExceededBy(token: DelegationToken): string | undefined {
     const bytes = sizeOf(token)
     if (bytes > BYTES_MAX.token)
-      return `a delegation token may have ${BYTES_MAX.token} bytes: name fewer renewers`
-    const remedy = 'expire those that are not needed'
+      return `a delegation token is limited to ${BYTES_MAX.token} bytes: list fewer renewers`
+    const remedy = 'expire the tokens that are no longer needed'
     for (const principal of holdersOf(token))
       if ((this.#bytesByUser.get(principal) ?? 0) + bytes > BYTES_MAX.user)
-        return `the delegation tokens of ${principal} may have ${BYTES_MAX.user} bytes: ${remedy}`
+        return `the delegation tokens of ${principal} are limited to ${BYTES_MAX.user} bytes: ${remedy}`
     if (this.count >= TOKENS_MAX || this.#bytes + bytes > BYTES_MAX.cluster)
-      return `a cluster may have ${TOKENS_MAX} delegation tokens with ${BYTES_MAX.cluster} bytes: ${remedy}`
+      return (
+        `a cluster is limited to ${TOKENS_MAX} delegation tokens and ${BYTES_MAX.cluster} bytes in ` +
+        `total: ${remedy}`
+      )
     return undefined
   }
 

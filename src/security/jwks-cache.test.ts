@@ -62,7 +62,7 @@ test('reads the keys for a token with an unknown one, but not for each such toke
 test('tries again more and more slowly while the provider is down, and keeps the last keys', async () => {
   const { provider, clock, keys } = openKeySet([])
   await keys.refresh()
-  await expect(keys.findKey(headerOf('a'), signature)).rejects.toThrow('not known yet')
+  await expect(keys.findKey(headerOf('a'), signature)).rejects.toThrow('not been loaded yet')
   await clock.advance(100 + 200 + 300 + 299)
   expect(provider.reads).toBe(4)
   provider.ids = ['a']

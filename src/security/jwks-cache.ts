@@ -76,7 +76,7 @@ export class JwksCache {
   }
 
   #lookUp(...[header, token]: Parameters<FindKey>): Promise<Jose.CryptoKey> {
-    if (!this.#find) throw new TokenError('the keys of the identity provider are not known yet')
+    if (!this.#find) throw new TokenError("the identity provider's keys have not been loaded yet")
     return this.#find(header, token)
   }
 
@@ -89,7 +89,7 @@ export class JwksCache {
       this.#retries = 0
       this.#schedule(refreshMs)
     } catch (error) {
-      const text = `the keys for checking tokens cannot be read from ${url}: ${error}`
+      const text = `cannot read the token verification keys from ${url}: ${error}`
       logger.limited('token-keys', { event: 'token-keys-not-read', url }, text)
       this.#schedule(backoffMs(this.#retries++, { minMs: retryMs, maxMs: retryMsMax }))
     }

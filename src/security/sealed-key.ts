@@ -25,7 +25,7 @@ export class PassphraseError extends Error {
 
   constructor(id: string) {
     super(
-      `the cluster's private keys are sealed with another passphrase (id ${id}): set it as loggerhead.certificates.passphrase, or as loggerhead.certificates.passphrase.old to change to the new one. Keys that never had a passphrase are sealed with loggerhead.cluster.secret. If the passphrase is lost, loggerhead.certificates.passphrase.lost=${id} on all nodes discards these keys`,
+      `the cluster's private keys are sealed with a different passphrase (id ${id}): set that passphrase as loggerhead.certificates.passphrase, or as loggerhead.certificates.passphrase.old to switch to the new one. Keys that never had a passphrase are sealed with loggerhead.cluster.secret. If the passphrase is lost, set loggerhead.certificates.passphrase.lost=${id} on all nodes to discard these keys`,
     )
     this.id = id
   }

@@ -111,7 +111,7 @@ test.each([
 ])('a handler that throws "%s" causes status %i, and only a bug is logged', async (error, status) => {
   const { log, get } = await start(() => ({ http: () => Promise.reject(error) }))
   expect((await get()).status).toBe(status)
-  expect(log.lines.filter(line => line.includes('has a bug'))).toHaveLength(status === 500 ? 1 : 0)
+  expect(log.lines.filter(line => line.includes('because of a bug'))).toHaveLength(status === 500 ? 1 : 0)
 })
 
 const failing = (error: Error) => ({ status: 200, body: () => Promise.reject(error) })
@@ -126,7 +126,7 @@ test.each<[string, HttpResponse, number]>([
   await get()
     .then(answer => answer.text())
     .catch(() => {})
-  expect(log.lines.filter(line => line.includes('has a bug'))).toHaveLength(lines)
+  expect(log.lines.filter(line => line.includes('because of a bug'))).toHaveLength(lines)
 })
 
 test('the broker stops without waiting for a service that is still opening, which is closed later', async () => {

@@ -246,7 +246,7 @@ describe('STARTTLS', () => {
     await once(late.socket, 'data')
     late.socket.write('hi, in plain text')
     expect(String(await buffer(late.socket).catch(() => ''))).not.toContain('says')
-    expect(late.lines).toEqual(['tls-failed: the client does not speak TLS'])
+    expect(late.lines).toEqual(['tls-failed: the client is not using TLS'])
   })
 })
 

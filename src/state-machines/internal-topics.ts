@@ -17,9 +17,9 @@ import { configsOf, findInternalTopic, type InternalTopicTable } from './interna
 import { type LeaderDuties, PartitionReplicatedLog } from './partition-replicated-log.ts'
 import type { RequestedTopic, TopicAdmin } from './topic-admin.ts'
 
-const HAS_SCHEMAS = `it has all schemas of the registry; to give them up, run loggerhead topic delete ${SCHEMAS_TOPIC}`
+const HAS_SCHEMAS = `it contains all of the registry's schemas; to discard them, run loggerhead topic delete ${SCHEMAS_TOPIC}`
 const IS_SERVICE_LOG =
-  'it is the log of a service; delete a bucket, a volume, a file system or a subscription through its own API'
+  "it stores a service's data; delete a bucket, volume, file system or subscription through its own API"
 
 /** The part of the broker that keeps its state in an internal topic. */
 export interface TopicOwner {

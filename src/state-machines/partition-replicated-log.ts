@@ -206,7 +206,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   #requireRecords(fromOffset: number): void {
     const { log, topic, index } = this.partition
     if (log.startOffset <= fromOffset || log.settings.isCompacted) return
-    const text = `${topic}-${index} has lost its records below offset ${log.startOffset}: restore a backup`
+    const text = `${topic}-${index} has lost its records before offset ${log.startOffset}: restore a backup`
     throw new KafkaError('OFFSET_OUT_OF_RANGE', text)
   }
 

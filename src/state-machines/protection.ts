@@ -73,7 +73,7 @@ export class TopicProtection {
       if (!obeyed.has(setting) && value !== present.get(setting))
         throw new KafkaError(
           'INVALID_CONFIG',
-          `${setting}=${value} would have no effect: ${name} holds state of the brokers, and never loses or refuses its records. Leave this setting out`,
+          `${setting}=${value} would have no effect: ${name} holds internal broker state, and never drops or rejects its records. Remove this setting`,
         )
   }
 

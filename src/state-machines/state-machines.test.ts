@@ -159,7 +159,7 @@ test('a machine that cannot be opened leaves the broker running, and its next us
 test('records above the limit of the topic are refused, and so is every producer', () =>
   play(async cluster => {
     const machine = await machineOf(cluster, 1)
-    await expect(machine.add('x'.repeat(10_000))).rejects.toThrow('max.message.bytes of __notes is 10000')
+    await expect(machine.add('x'.repeat(10_000))).rejects.toThrow('max.message.bytes for __notes is 10000')
     const connection = await cluster.client.toBroker(cluster.leadersOf(TOPIC, 1)[0]!)
     const records = buildBatch([{ key: Buffer.from('k'), value: null, timestamp: 0 }])
     const topicData = [{ name: TOPIC, partitionData: [{ index: 0, records }] }]
@@ -246,7 +246,7 @@ test('a replay refuses a log that has lost its beginning, and retention is off e
     expect(metadata.configsOf(ConfigResourceCode.TOPIC, TOPIC).get('retention.ms')).toBe('-1')
     await partitions.require(TOPIC, 0).deleteRecordsBefore(1, { ignoresPolicy: true })
     const { log } = await machineOf(cluster, leader)
-    await expect(log.replay(() => {}).reach(2)).rejects.toThrow('has lost its records below offset 1')
+    await expect(log.replay(() => {}).reach(2)).rejects.toThrow('has lost its records before offset 1')
   }))
 
 test('a caller of a machine whose topic is deleted does not wait for a leader', () =>

@@ -111,7 +111,7 @@ export class StateMachines implements TopicOwner {
   }
 
   #entryOf(partition: Partition): Entry {
-    if (this.#isClosed) throw new KafkaError('NOT_COORDINATOR', 'the broker stops')
+    if (this.#isClosed) throw new KafkaError('NOT_COORDINATOR', 'the broker is shutting down')
     const known = this.#entries.get(keyOf(partition))
     if (known?.log.partition === partition) return known
     this.leave(partition)
@@ -146,7 +146,7 @@ export class StateMachines implements TopicOwner {
   #admit(partition: Partition, batch: Buffer): void {
     const { batchBytesMax } = partition.rules
     if (batch.length > batchBytesMax) {
-      const text = `the records have ${batch.length} bytes, and max.message.bytes of ${partition.topic} is ${batchBytesMax}`
+      const text = `the records are ${batch.length} bytes, but max.message.bytes for ${partition.topic} is ${batchBytesMax}`
       throw new KafkaError('MESSAGE_TOO_LARGE', text)
     }
     const refusal = this.#options.refusesAppends(partition)
@@ -160,7 +160,7 @@ export class StateMachines implements TopicOwner {
       partition: place.index,
       error: String(error),
     }
-    const text = `the state machine of ${keyOf(place)} has failed: ${String(error)}`
+    const text = `the state machine for ${keyOf(place)} failed: ${String(error)}`
     this.#options.logger.limited(`state-machine ${keyOf(place)}`, fields, text, 'error')
   }
 }

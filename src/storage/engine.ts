@@ -170,6 +170,6 @@ export interface EngineStats {
 export class EngineFailedError extends Error {
   override name = 'EngineFailedError'
   constructor(cause: Error) {
-    super(`the storage engine has failed: ${cause.message}`, { cause })
+    super(`the storage engine failed: ${cause.message}`, { cause })
   }
 }

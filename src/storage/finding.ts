@@ -30,7 +30,7 @@ export function findingOf(error: unknown, file = ''): StorageFinding {
       kind: 'damage',
       file: error.file,
       position: 0,
-      reason: `format version ${error.version} is not known`,
+      reason: `unknown format version ${error.version}`,
     }
   }
   if (hasCode(error, 'EIO')) {

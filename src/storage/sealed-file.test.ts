@@ -32,10 +32,10 @@ test('names the file and its version when a newer program wrote it', () => {
   const bytes = sealFile('LHXX', 3, BODY)
   expect(() => openSealedFile('LHXX', 2, bytes, '/data/t-0/x')).toThrow(UnknownVersionError)
   expect(() => openSealedFile('LHXX', 2, bytes, '/data/t-0/x')).toThrow(
-    '/data/t-0/x has format version 3; this program knows versions up to 2',
+    '/data/t-0/x has format version 3, but this version of Loggerhead supports versions up to 2',
   )
 })
 
 test('refuses a file of another kind', () => {
-  expect(() => openSealedFile('LHYY', 1, sealFile('LHXX', 1, BODY), 'f')).toThrow('begin with LHYY')
+  expect(() => openSealedFile('LHYY', 1, sealFile('LHXX', 1, BODY), 'f')).toThrow('start with LHYY')
 })

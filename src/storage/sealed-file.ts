@@ -30,7 +30,10 @@ export class UnknownVersionError extends Error {
   readonly file: string
   readonly version: number
   constructor(file: string, version: number, known: number) {
-    super(`${file} has format version ${version}; this program knows versions up to ${known}`)
+    super(
+      `${file} has format version ${version}, but this version of Loggerhead supports versions up to ` +
+        `${known}`,
+    )
     this.file = file
     this.version = version
   }
@@ -57,9 +60,9 @@ export function openSealedFile(
   bytes: Buffer,
   file: string,
 ): { version: number; body: Buffer } {
-  if (bytes.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'its header is cut off')
+  if (bytes.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'its header is truncated')
   if (bytes.toString('latin1', 0, 4) !== magic)
-    throw new CorruptionError(file, 0, `it does not begin with ${magic}`)
+    throw new CorruptionError(file, 0, `it does not start with ${magic}`)
   if (crc32c(bytes, CHECKED_FROM, bytes.length) !== bytes.readUInt32BE(4)) {
     throw new CorruptionError(file, 4, 'its checksum does not match')
   }
@@ -67,7 +70,7 @@ export function openSealedFile(
   if (version === 0 || version > newestVersion) throw new UnknownVersionError(file, version, newestVersion)
   const length = bytes.readUInt32BE(12)
   if (length !== bytes.length - HEADER_BYTES) {
-    const reason = `its header announces ${length} bytes, but ${bytes.length - HEADER_BYTES} follow`
+    const reason = `its header declares ${length} bytes, but ${bytes.length - HEADER_BYTES} follow`
     throw new CorruptionError(file, 12, reason)
   }
   return { version, body: bytes.subarray(HEADER_BYTES) }

@@ -51,7 +51,7 @@ describe.each(['lsm', 'btree'] as const)('a store (%s)', kind => {
         const before = await contentsOf(disk, FOLDER)
         const findings = await Array.fromAsync(checkEngine(disk, FOLDER))
         const reported = (error: Error) => {
-          expect(error.message, path).toContain('is damaged')
+          expect(error.message, path).toContain('is corrupt')
           expect(
             findings.map(one => one.kind),
             path,

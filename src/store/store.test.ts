@@ -115,13 +115,13 @@ describe.each(['lsm', 'btree', 'memory'] as const)('a store (%s)', engine => {
     await using store = await openNew()
     await store.put('a', '1')
     const wrong: [() => unknown, RegExp][] = [
-      [() => store.clear({ prefx: 'a' } as never), /prefx is no option of clear.*prefix/],
+      [() => store.clear({ prefx: 'a' } as never), /prefx is not an option of clear.*prefix/],
       [() => store.clear('a' as never), /clear is "a", but must be an object/],
-      [() => store.write([{ type: 'clear', limit: 1 } as never]), /limit is no option of clear/],
+      [() => store.write([{ type: 'clear', limit: 1 } as never]), /limit is not an option of clear/],
       [() => store.write([{ type: 'del', key: 'a' } as never]), /is "del", but must be put, delete or clear/],
       [() => store.put('a', { b: 1 } as never), /is an object, but must be text, or the store needs another/],
       [() => store.entries({ limit: 1.5 }), /limit is 1.5, but must be a whole number/],
-      [() => store.entries({ from: 'a' } as never), /from is no option of a read/],
+      [() => store.entries({ from: 'a' } as never), /from is not an option of a read/],
     ]
     for (const [call, message] of wrong) await expect((async () => call())()).rejects.toThrow(message)
     expect(await Array.fromAsync(store.entries())).toEqual([['a', '1']])
@@ -352,7 +352,7 @@ describe.each(['lsm', 'btree'] as const)('the folder of a store (%s)', engine =>
       code: 'DAMAGED',
       message: expect.stringContaining(name),
     })
-    await expect(open(disk, { engine })).rejects.toThrow(`${FOLDER}/${name} is damaged`)
+    await expect(open(disk, { engine })).rejects.toThrow(`${FOLDER}/${name} is corrupt`)
     expect(await Array.fromAsync(checkEngine(disk, FOLDER))).toHaveLength(1)
   })
 

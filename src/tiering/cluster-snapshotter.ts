@@ -59,7 +59,7 @@ export class ClusterSnapshotter {
     const onFailure = (error: unknown, count: number) => {
       const problem = (error as Error).message
       this.#failed = { count, problem }
-      const text = `could not write a snapshot of the cluster, and will try again: ${problem}`
+      const text = `could not write a cluster snapshot and will retry: ${problem}`
       logger.limited('snapshot-failed', { event: 'cluster-snapshot-failed' }, text)
     }
     const task = { everyMs: Math.min(intervalMs, CHECK_MS), signal: this.#closing.signal, onFailure }
@@ -72,7 +72,7 @@ export class ClusterSnapshotter {
     const texts =
       failed && failed.count > FAILURES_TOLERATED
         ? [failed.problem]
-        : this.#excess.map(text => `they lack ${text}`)
+        : this.#excess.map(text => `they omit ${text}`)
     return texts.map(problem => ({ subject: 'snapshots of the cluster', problem }))
   }
 

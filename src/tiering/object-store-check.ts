@@ -35,7 +35,8 @@ export class ObjectStoreCheck {
       const problem = await probeObjectStore(store, name, isReadOnly())
       if (problem !== undefined) throw new Error(problem)
       this.problem = undefined
-      if (!this.#task.isStopped) logger.info({ event: 'remote-usable', url }, `${url} can be used`)
+      if (!this.#task.isStopped)
+        logger.info({ event: 'remote-usable', url }, `the object store at ${url} is ready`)
     })
   }
 

@@ -18,10 +18,12 @@ export function openConfiguredObjectStore(
   isUnused = () => url === settings.value('loggerhead.remote.url'),
 ): ObjectStore {
   if (!url)
-    return refusing('tiered storage is off: set remote.log.storage.system.enable and loggerhead.remote.url')
+    return refusing(
+      'tiered storage is disabled: set remote.log.storage.system.enable and loggerhead.remote.url',
+    )
   const location = parseObjectStoreUrl(url)
   // The message leaves out the URL, which may have a password.
-  if (!location) return refusing(`the URL of a store must be ${OBJECT_STORE_URL_FORMS}`)
+  if (!location) return refusing(`the object store URL must be ${OBJECT_STORE_URL_FORMS}`)
   const access = accessOf(settings)
   if ('folder' in location)
     return new FolderObjectStore(world, location.folder, { timeoutMs: access.timeoutMs, isUnused })

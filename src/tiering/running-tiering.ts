@@ -25,7 +25,7 @@ export interface TieringOptions {
   context: TieringContext
 }
 
-const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
+const READ_ONLY = `uploads are paused, because ${REMOTE_READ_ONLY} is set, as it is on every copy of a cluster. Where the original cluster has uploaded newer records, consumers wait for them. If the original is permanently gone, run: loggerhead remote adopt`
 
 export class RunningTiering {
   readonly store: MeteredObjectStore

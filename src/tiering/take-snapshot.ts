@@ -34,14 +34,14 @@ const SCHEMAS_LENGTH_MAX = 32 << 20
 const OFFSETS_MAX = 500_000
 export const TOO_LARGE = {
   offsets: `group offsets beyond the first ${OFFSETS_MAX}`,
-  schemas: 'the schemas, which were too large: records that name one cannot be decoded',
+  schemas: 'the schemas, which were too large: records that refer to one cannot be decoded',
 }
 const OFFSET_STEP = 100_000_000
 const RESOURCES = [
   ['group', ConfigResourceCode.GROUP],
   ['client-metrics', ConfigResourceCode.CLIENT_METRICS],
 ] as const
-const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
+const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was being read: if this happens often, increase its segment.ms and segment.bytes`
 
 export async function takeSnapshot(broker: TieringContext): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
@@ -150,7 +150,7 @@ async function addGroups(snapshot: ClusterSnapshot, broker: TieringContext): Pro
       await broker.backgroundWork.pause()
     }
   }
-  if (coordinators().join() !== before.join()) throw new Error('a coordinator of groups has changed')
+  if (coordinators().join() !== before.join()) throw new Error('a group coordinator changed')
 }
 
 /** Returns the number of added offsets. */
@@ -252,12 +252,12 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: TieringContext): Pr
 function addAccess(snapshot: ClusterSnapshot, { cluster, config }: TieringContext): void {
   const { credentials, acls, storeAccess, certificates } = cluster.metadata
   if (certificates.has('authority'))
-    snapshot.leftOut.push("the cluster's certificate authority: clients must trust that of the new cluster")
+    snapshot.leftOut.push("the cluster's certificate authority: clients must trust the new cluster's CA")
   if (storeAccess.isEnabled)
-    snapshot.leftOut.push('the roles of the key-value store, and its need for logins')
+    snapshot.leftOut.push("the key-value store's roles, and its requirement to authenticate")
   if (!config.value('loggerhead.remote.copy.secrets.enable')) {
     if (credentials.count + acls.count > 0)
-      snapshot.leftOut.push('users and access rules, because loggerhead.remote.copy.secrets.enable was false')
+      snapshot.leftOut.push('users and ACLs, because loggerhead.remote.copy.secrets.enable was false')
     return
   }
   for (const acl of acls.all) snapshot.acls.push(acl)

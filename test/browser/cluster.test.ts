@@ -72,7 +72,7 @@ test('a broker with TLS shows its certificates, and what an operator must do', a
   const table = page.getByRole('table', { name: 'Certificates' })
   await table.getByRole('row', { name: /cluster SSL [\d :-]+ –$/ }).waitFor()
   await fetch(`${broker.consoleUrl}/certificates/rotate`, { method: 'POST' })
-  await table.getByText('the authority has a successor').waitFor()
+  await table.getByText('a new CA is ready').waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
 })

@@ -28,7 +28,7 @@ test('a broker that starts without a majority says so, and its console opens wit
     )
     .toBe(true)
   const page = await site.visit(consoleUrl)
-  await page.getByText('this node reaches 1 of 3 voters').waitFor()
+  await page.getByText('this node can reach 1 of 3 voters').waitFor()
   await expectAccessible(page)
   cluster.heal()
   await page.getByRole('navigation', { name: 'Pages' }).waitFor()

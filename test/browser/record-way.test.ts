@@ -29,7 +29,7 @@ test('a user sends a record, and follows its way over three brokers to a group',
   await stageOn(page, 'Read').getByText('It has moved on to offset 1.').waitFor()
   await cluster.kill(3)
   await stageOn(page, 'Stored')
-    .getByText(/Broker 3 (cannot be reached|does not answer)/)
+    .getByText(/Broker 3 (cannot be reached|is not responding)/)
     .waitFor()
   await expectAccessible(page)
 })

@@ -97,7 +97,7 @@ async function failLast({ broker, volumes }: Scene, first: number): Promise<stri
   const code = await broker.process.stop()
   if (code !== 1) problems.push(`the broker exited with ${code}`)
   const [line, ...more] = await broker.lines('failed')
-  if (!line || more.length > 0 || !/no log directory is left/.test(`${line.text}`))
+  if (!line || more.length > 0 || !/all log directories are offline/.test(`${line.text}`))
     problems.push('the log does not end with one clear line:', ...(await broker.lastLines()))
   return problems
 }

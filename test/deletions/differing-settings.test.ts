@@ -257,7 +257,7 @@ describe('a broker without the store of the cluster', () => {
       await fixture.moveLeader('t', 1)
       await fixture.cluster.until(() => leaderOf(fixture) === 2, 1_000)
       expect(await fixture.consume('t')).toEqual(['old'])
-      expect(fixture.problemOf(1)).toContain('lacks the store')
+      expect(fixture.problemOf(1)).toContain("is not configured with the cluster's object store")
     }),
   )
 
@@ -270,7 +270,7 @@ describe('a broker without the store of the cluster', () => {
       for (const nodeId of [2, 3]) await restart(cluster, nodeId, OTHER)
       await cluster.client.refresh([])
       const [move] = await reassignPartitions(cluster.client, [{ topic: 'lone', partition: 0, nodes: [2] }])
-      expect(move!.error?.message).toContain('could not be read on broker 2')
+      expect(move!.error?.message).toContain('Broker 2 could not read the tiered history')
       await changeDrained(cluster.client, 'append', [1])
       await cluster.pause(5_000)
       expect(cluster.leadersOf('lone', 1)).toEqual([1])

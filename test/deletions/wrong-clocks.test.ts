@@ -88,7 +88,7 @@ test('a broker that joins with its clock ahead deletes nothing, and health says 
       await cluster.produce('t', ['a'])
       await cluster.pause(2_000)
       expect(cluster.brokers.get(4)!.context.cluster.partitions.require('t', 0).logStartOffset).toBe(0)
-      expect(reasonOf(cluster, 4)).toContain('the clock of node 1, 2, 3 is behind')
+      expect(reasonOf(cluster, 4)).toMatch(/the clock on node 1, 2, 3 is up to \d+ min behind/)
       cluster.hosts.get(4)!.clock.leap(-WRONG_MS)
       await cluster.until(() => reasonOf(cluster, 4) === undefined)
     },

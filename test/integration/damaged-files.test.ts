@@ -199,7 +199,7 @@ async function tryDamages(fixture: Scene, whole: readonly unknown[]): Promise<vo
       .health()
       .some(check => check.name === 'segments')
     const isReported =
-      outcome === 'reported' && (isInHealth || lines.some(line => /damaged|offline/.test(line)))
+      outcome === 'reported' && (isInHealth || lines.some(line => /damaged|corrupt|offline/.test(line)))
     expect.soft(seen, name).toEqual(whole.map((one, i) => (isReported && seen[i] === LOST ? LOST : one)))
   }
 }

@@ -51,7 +51,7 @@ test.each(packedIn(FOLDERS))(
     const dataDir = await unpackFolder(`${FOLDERS}${name}`, asOriginal)
     const before = await contentsOf(new NodeDisk(), dataDir)
     await expect(createBroker({ dataDir })).rejects.toThrow(
-      /the cluster has 1\. .*loggerhead cluster upgrade/,
+      /the cluster is at level 1\. .*loggerhead cluster upgrade/,
     )
     expect(await contentsOf(new NodeDisk(), dataDir)).toEqual(before)
   },

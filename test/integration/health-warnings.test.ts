@@ -80,7 +80,7 @@ test('health names a partition that a repair has cut, and a slow disk', () =>
       wait: () => pause(host.clock, 400),
     })
     await write()
-    expect(await reasonsOf(fixture, 'lost records')).toContain('orders-0 may lack')
+    expect(await reasonsOf(fixture, 'lost records')).toContain('orders-0 may be missing')
     expect(await reasonsOf(fixture, 'disk speed')).toContain('/data takes')
     heal()
     await write()
@@ -120,7 +120,7 @@ test('health reports a consumer that meets deleted records, old timestamps, and 
     cluster.hosts.get(1)!.cutPower()
     await cluster.start(1)
     await cluster.pause(1_000)
-    expect(await reasonsOf(fixture, 'crash')).toContain('/data was not closed')
+    expect(await reasonsOf(fixture, 'crash')).toContain('/data was not shut down cleanly')
     await cluster.brokers.get(1)!.close()
     await cluster.start(1)
     await cluster.pause(1_000)
@@ -132,7 +132,7 @@ test('development mode gets a warning on a data folder, but not in memory', asyn
     const { broker } = await startLiveBroker({ ...options, dev: true, httpPort: 0, topics: ['orders'] })
     return (await fetch(`${broker.httpUrl}/health/ready`)).text()
   }
-  expect(await reasonsWith({ dataDir: await temporaryFolder() })).toMatch(/power failure.*orders-0/)
+  expect(await reasonsWith({ dataDir: await temporaryFolder() })).toMatch(/orders-0.*power loss/)
   expect(await reasonsWith({})).not.toContain('syncs')
 })
 

@@ -129,7 +129,7 @@ describe.skipIf(process.platform === 'win32')('a running broker', () => {
     expect(await text('/metrics')).toContain('\nloggerhead_restart_required 1\n')
     const health = await get('/health/ready')
     expect(health.status).toBe(200)
-    expect(await health.text()).toContain(`still runs version ${version}, and needs a restart`)
+    expect(await health.text()).toContain(`still running version ${version} and must be restarted`)
     expect(await broker.stop()).toBe(0)
   })
 
@@ -264,7 +264,7 @@ test('an application runs no thread of another build, although that has the same
   })()`
   expect(await run(process.execPath, ['--eval', script])).toMatchObject({
     code: 0,
-    stdout: '200\nthe files of Loggerhead have been replaced: restart this process\n',
+    stdout: "200\nLoggerhead's files have been replaced: restart this process\n",
   })
 })
 

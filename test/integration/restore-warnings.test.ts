@@ -63,7 +63,7 @@ test.for(['backup', 'bucket'])('health names the groups without a position after
     expect(await warningAfter('new')).toBeUndefined()
     await restore(fixture, kind === 'backup' ? await backUp(fixture) : undefined)
     for (const group of ['known', 'elsewhere']) expect(await warningAfter(group)).toBeUndefined()
-    expect(await warningAfter('manual')).toContain('"manual" has no offset in orders-0')
+    expect(await warningAfter('manual')).toContain('"manual" has no offset for orders-0')
     await new ConsumerMember(client, 'members', 'ann', ['orders']).settle(2)
     expect(await warningAfter('members')).toContain('"members"')
     await (await new QueueMember(client, 'workers', 'bob', 'orders').settle(2)).fetch(5, 1_000)
@@ -127,7 +127,7 @@ test('health warns about the copy of a running broker, but not about a backup', 
     await restore(fixture, await backUp(fixture))
     expect(reasonOf(fixture, 'live copy')).toBeUndefined()
     await restore(fixture, await snapshotOf(fixture.cluster.hosts.get(1)!.disk, ['/data']))
-    expect(reasonOf(fixture, 'live copy')).toContain('may lack keys')
+    expect(reasonOf(fixture, 'live copy')).toContain('may be missing keys')
   }))
 
 test('health warns about the copy of a running broker after a repair too, until the next start', () =>
@@ -137,7 +137,7 @@ test('health warns about the copy of a running broker after a repair too, until 
     await restoreHost(host, await snapshotOf(host.disk, ['/data']))
     await repairCopy({ ...host.boot(), root: '/data', isSurelyCopy: false })
     const broker = await cluster.start(1)
-    expect(reasonOf(fixture, 'live copy')).toContain('may lack keys')
+    expect(reasonOf(fixture, 'live copy')).toContain('may be missing keys')
     await broker.close()
     await cluster.start(1)
     expect(reasonOf(fixture, 'live copy')).toBeUndefined()

@@ -101,7 +101,7 @@ test('wrong options are refused before anything is created', async () => {
   const folder = join(await temporaryFolder(), 'store')
   const wrong: [unknown[], RegExp][] = [
     [[folder, { engine: 'LSM' }], /engine is "LSM", but must be lsm or btree/],
-    [[folder, { value: json() }], /value is no option of openStore.*values/],
+    [[folder, { value: json() }], /value is not an option of openStore.*values/],
     [[folder, { values: json }], /values is a function, but must be an encoding/],
     [[{ values: json() }], /the folder is an object, but must be a path/],
     [[undefined, { readOnly: true }], /a store in memory is always new/],

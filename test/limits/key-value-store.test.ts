@@ -42,7 +42,7 @@ test('a write over HTTP can be as large as one with gRPC, and memory is limited'
   expect(await json(requestBytes - 100)).toEqual([200, expect.stringContaining('header')])
   for (const write of [plain, json])
     expect(await write(requestBytes)).toEqual([400, expect.stringContaining('request is too large')])
-  expect(await plain(2 * requestBytes)).toEqual([413, 'the body of the request is too large\n'])
+  expect(await plain(2 * requestBytes)).toEqual([413, 'the request body is too large\n'])
 })
 
 test('one lease too many is refused', async () => {

@@ -146,7 +146,7 @@ test('a member for which the memory of groups has no room is told the setting', 
   }
   expect(await joinWith('a', 2_000)).toMatchObject({
     errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED,
-    errorMessage: expect.stringContaining(`of 1048576 bytes. Delete empty groups, or raise ${limit}`),
+    errorMessage: expect.stringContaining(`of 1048576 bytes. Delete empty groups, or increase ${limit}`),
   })
   expect((await joinWith('b', 200)).errorCode).toBe(0)
   expect(await hitsOf(broker, limit)).toBe(1)

@@ -50,8 +50,8 @@ export const tierMutants: readonly Mutant[] = [
   {
     breaks: 'a missing object is reported as OFFSET_OUT_OF_RANGE',
     file: 'src/tiering/leader/remote-log-reader.ts',
-    text: "new KafkaError('KAFKA_STORAGE_ERROR', 'the records",
-    instead: "new KafkaError(isOutage ? 'KAFKA_STORAGE_ERROR' : 'OFFSET_OUT_OF_RANGE', 'the records",
+    text: "new KafkaError('KAFKA_STORAGE_ERROR', 'cannot read",
+    instead: "new KafkaError(isOutage ? 'KAFKA_STORAGE_ERROR' : 'OFFSET_OUT_OF_RANGE', 'cannot read",
   },
   {
     breaks: 'a power cut loses an object whose folder was new',

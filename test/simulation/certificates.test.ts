@@ -266,7 +266,7 @@ describe('with ACME', () => {
       }
       stage.leap(61 * DAY_MS)
       await stage.pass(1)
-      expect(stage.renewerOf().status()[0]!.problem).toContain('a name that is not ordered')
+      expect(stage.renewerOf().status()[0]!.problem).toContain('a name that is not in the order')
     }))
 
   test('an order survives if its finalization arrives twice', () =>
@@ -400,7 +400,7 @@ describe('with ACME', () => {
       stage.leap(70 * DAY_MS)
       await stage.cluster.pause(2_000)
       expect(await stage.refusalOf(1)).toBe('has an expired certificate')
-      expect(stage.lines).toContainEqual(expect.stringMatching(/^error renewal-overdue: .* has expired/))
+      expect(stage.lines).toContainEqual(expect.stringMatching(/^error renewal-overdue: .* expired at /))
       stage.acme.intercept = (_, serve) => serve()
       await recover(stage, 10 * MINUTE_MS)
     }))
@@ -420,7 +420,7 @@ describe('the passphrase', () => {
       for (const nodeId of [1, 2]) await restart(stage, nodeId)
       await stage.pass(MINUTE_MS)
       stage.settings = before
-      await expect(stage.start(3)).rejects.toThrow('sealed with another passphrase')
+      await expect(stage.start(3)).rejects.toThrow('sealed with a different passphrase')
       stage.settings = { ...before, [PASSPHRASE]: 'second' }
       for (const nodeId of [3, 2, 1]) await restart(stage, nodeId)
       expect(stage.acme.orders).toHaveLength(1)

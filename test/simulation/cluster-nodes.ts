@@ -363,7 +363,7 @@ export class ClusterNodes {
       this.#simulation.note(`node ${node.id}: ${text}`)
       const isFalseAlarm = /^(log-dir-rolled-back|journal-damaged)$/.test(`${fields.event}`) && !this.mistake
       if (isFalseAlarm || fields.event === 'replica-diverged') this.#fail(`node ${node.id}: ${text}`)
-      if (/^the task \S+ has a bug/.test(text)) this.#fail(`node ${node.id}: ${fields.stack}`)
+      if (/^the task \S+ failed because of a bug/.test(text)) this.#fail(`node ${node.id}: ${fields.stack}`)
       // An assertion that fails while a broker handles a message of another one closes the connection.
       if (/assert/i.test(`${fields.error ?? ''}${fields.stack ?? ''}`)) this.#fail(`node ${node.id}: ${text}`)
     }

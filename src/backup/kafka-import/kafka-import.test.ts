@@ -222,7 +222,7 @@ test('refuses folders of two brokers, missing folders and a damaged metadata log
   expect(await disk.list('/photos')).toEqual(['photo.txt'])
   disk.flip(`/b/__cluster_metadata-0/${FIRST}`, 70)
   const damaged = await allContents(disk)
-  await expect(attempt(ROOTS)).rejects.toThrow(/__cluster_metadata-0.*is damaged/)
+  await expect(attempt(ROOTS)).rejects.toThrow(/__cluster_metadata-0.*is corrupt/)
   expect(await allContents(disk)).toEqual(damaged)
 })
 

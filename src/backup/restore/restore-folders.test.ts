@@ -167,7 +167,7 @@ test('hosts that each restore their own backup do not become several clusters', 
       await restore(world, id)
     }
     await world.start(1)
-    await world.expectRefusal(2, /was restored from a backup, but node 1 runs with other data/)
+    await world.expectRefusal(2, /was restored from a backup, but node 1 is running with different data/)
     for (const id of [2, 3]) await replaceDisk(world, id, [])
     await world.start(2, 3)
     await expectWorking(world)

@@ -38,7 +38,7 @@ export function readDer(bytes: Buffer, valuesMax = VALUES_MAX): DerValue {
     if (offset < 0) throw new Error(result.error)
     return toValue(result)
   } catch (cause) {
-    throw new DerError(`the bytes cannot be read as ASN.1: ${(cause as Error).message}`, { cause })
+    throw new DerError(`cannot parse the data as ASN.1: ${(cause as Error).message}`, { cause })
   }
 }
 
@@ -60,7 +60,7 @@ export function encodeDer(tag: number, ...content: readonly Buffer[]): Buffer {
 
 /** Returns the values that a sequence or a set consists of. */
 export function partsOf({ parts }: DerValue): DerValue[] {
-  if (!parts) throw new DerError('a primitive value is in the place of a constructed one')
+  if (!parts) throw new DerError('expected a constructed value, but found a primitive one')
   return [...parts]
 }
 

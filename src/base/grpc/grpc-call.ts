@@ -200,7 +200,11 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     if (turn) await turn
     if (!Buffer.isBuffer(response)) await this.#sendInOrder(response)
     else if (stream.mayHold(response.length)) this.#sendWhole(response, true)
-    else throw new GrpcError(Status.RESOURCE_EXHAUSTED, 'too many answers are not read yet')
+    else
+      throw new GrpcError(
+        Status.RESOURCE_EXHAUSTED,
+        'too many responses are waiting for the client to read them',
+      )
     this.#finish(RESPONSE_END)
   }
 

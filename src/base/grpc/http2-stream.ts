@@ -17,7 +17,7 @@ import type { Memory } from './http2-memory.ts'
 
 const READY = Promise.resolve()
 /** Without a reason, each aborted signal would make one, with a stack trace. */
-const GONE = new Error('the client has gone')
+const GONE = new Error('the client disconnected')
 /** Number of bytes that a client can send before the server knows how large its request is. */
 export const REQUEST_WINDOW = 16 << 10
 /** Largest request that does not wait for room. */

@@ -89,7 +89,8 @@ export class HttpClient {
     if (this.#isClosed) throw closedError()
     checkHead(request)
     const { promise, resolve, reject } = Promise.withResolvers<IncomingResponse>()
-    const expire = () => this.#fail(exchange, errorOf('ETIMEDOUT', `no whole response in ${timeoutMs} ms`))
+    const expire = () =>
+      this.#fail(exchange, errorOf('ETIMEDOUT', `no complete response within ${timeoutMs} ms`))
     const timer = clock.after(timeoutMs, expire, 'http-client')
     const exchange: Exchange = { deadlineMs: clock.mono() + timeoutMs, timer, reject }
     this.#exchanges.add(exchange)
@@ -133,7 +134,7 @@ export class HttpClient {
     for (const [index, ip] of ips.entries()) {
       if (!this.#exchanges.has(exchange)) break
       const attempt = new AbortController()
-      const abort = () => attempt.abort(errorOf('ETIMEDOUT', 'the server accepts no connection'))
+      const abort = () => attempt.abort(errorOf('ETIMEDOUT', 'timed out connecting to the server'))
       const timer = clock.after((exchange.deadlineMs - clock.mono()) / (ips.length - index), abort, 'connect')
       exchange.abort = abort
       let pooled: PooledConnection | undefined
@@ -180,7 +181,7 @@ export class HttpClient {
     exchange.abort = () => this.#discard(pooled)
     if (!this.#exchanges.has(exchange)) exchange.abort()
     if (pooled.stream.destroyed)
-      throw pooled.stream.errored ?? errorOf('ECONNRESET', 'the connection has closed')
+      throw pooled.stream.errored ?? errorOf('ECONNRESET', 'the connection was closed')
     pooled.state = 'waiting'
     request.onWrite?.()
     const response = await httpRoundTrip(pooled.stream, request, this.#options.bodyBytesMax)
@@ -223,7 +224,7 @@ export class HttpClient {
 
 /** Node checks this too, but only when a connection is open. */
 function checkHead({ url, path = url.pathname + url.search, headers }: OutgoingRequest): void {
-  if (/[^\x21-\x7e]/.test(path)) throw errorOf('EINVAL', 'the path has a character that must be escaped')
+  if (/[^\x21-\x7e]/.test(path)) throw errorOf('EINVAL', 'the path contains a character that must be escaped')
   const invalid = headers.find(header => !isValidHeader(...header))
   // The value may be a secret, so the error does not show it.
   if (invalid) throw errorOf('EINVAL', `the header ${JSON.stringify(invalid[0])} is not valid`)

@@ -29,10 +29,10 @@ const CONNECTION_HEADER = /^(?:connection|keep-alive|proxy-connection|te|trailer
 
 const REASONS = {
   400: 'the request is incomplete\n',
-  408: 'the body of the request arrives too slowly\n',
-  413: 'the body of the request is too large\n',
-  500: 'the server could not answer\n',
-  503: 'other requests take all the memory: try again later\n',
+  408: 'the request body is arriving too slowly\n',
+  413: 'the request body is too large\n',
+  500: 'the server could not handle the request\n',
+  503: 'the server has no memory available for this request: try again later\n',
 }
 
 /** Returns the response with which a server itself refuses a request. */

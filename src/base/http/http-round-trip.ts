@@ -109,7 +109,7 @@ async function readResponse(
     wireBytes += length
     const parsedBytes = bodyBytes + (response?.readableLength ?? 0)
     if (wireBytes > HEAD_BYTES_MAX + parsedBytes * WIRE_BYTES_PER_BODY_BYTE)
-      stop(malformed(`its head has more than ${HEAD_BYTES_MAX} bytes`))
+      stop(malformed(`its headers exceed ${HEAD_BYTES_MAX} bytes`))
   }
   // By this event, Node's parser listens, and so sees each chunk first.
   request.once('socket', () => stream.on('data', checkChunk))
@@ -134,7 +134,7 @@ async function readResponse(
     return { status: response.statusCode!, headers: new Map(headers), body }
   }
   if (!error || error.code === 'ECONNRESET')
-    throw Object.assign(new Error('the server has closed the connection'), { code: 'ECONNRESET' })
+    throw Object.assign(new Error('the server closed the connection'), { code: 'ECONNRESET' })
   throw String(error.code).startsWith('HPE_') ? malformed(error.message) : error
 }
 

@@ -119,7 +119,7 @@ export class HttpError extends Error {
   readonly response: HttpResponse
 
   constructor(response: HttpResponse) {
-    super(`the request is refused with status ${response.status}`)
+    super(`the request was rejected with status ${response.status}`)
     this.response = response
   }
 }

@@ -78,7 +78,7 @@ test('prints a value with the digits and the order of keys that it had', () => {
 
 test('refuses a text with no value or with two, if one is wanted', () => {
   expect(() => parseLosslessJson(' ')).toThrow('unexpected EOF')
-  expect(() => parseLosslessJson('{} {}')).toThrow('the text goes on after its value')
+  expect(() => parseLosslessJson('{} {}')).toThrow('unexpected text after the JSON value')
 })
 
 test('skips comments and takes a key twice only if it is told to', () => {

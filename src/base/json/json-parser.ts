@@ -140,7 +140,7 @@ export class JsonParser {
 
   /** Throws `JsonError` if another value follows. */
   end(): void {
-    if (this.next() !== undefined) throw new JsonError('the text goes on after its value')
+    if (this.next() !== undefined) throw new JsonError('unexpected text after the JSON value')
   }
 
   /** Enters an object or an array, and returns whether it has contents. */

@@ -195,10 +195,10 @@ class MemoryHost implements Network, ConnectionHost {
   /** Begins a session if both sides want one. Returns the client's error if they cannot talk. */
   #shakeHands(own: TlsServer | undefined, other: TlsClient | undefined, ...ends: MemoryConnection[]) {
     if (!other && (!own || own.acceptsPlain)) return undefined
-    if (!own) return new TlsError('no-tls', 'it does not speak TLS')
+    if (!own) return new TlsError('no-tls', 'it is not using TLS')
     const { certificate } = own.context()
     if (!other || !certificate) {
-      const reason = other ? 'the server has no certificate' : 'the client does not speak TLS'
+      const reason = other ? 'the server has no certificate' : 'the client is not using TLS'
       own.failed?.(ends[0]!.local.host, reason)
       return other
         ? new TlsError('nothing-in-common', reason)

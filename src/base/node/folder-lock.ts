@@ -154,7 +154,7 @@ class FolderLock implements DirectoryLock {
     if (fileIdOf(statSync(this.#path, { bigint: true })) === this.#folderId) return
     if (!this.#isNoted || readHolder(this.#path) === this.#holder.trim()) return
     this.#isLost = true
-    throw Object.assign(new Error(`${this.#path} was replaced by another folder`), { code: 'ENOENT' })
+    throw Object.assign(new Error(`${this.#path} was replaced by another directory`), { code: 'ENOENT' })
   }
 
   /**
@@ -165,7 +165,7 @@ class FolderLock implements DirectoryLock {
     if (!this.#isNoted || !existsSync(join(this.#path, '.lock-holder'))) return
     const holder = readHolder(this.#path)
     if (holder === this.#holder.trim()) return
-    throw new LockedError(this.#path, `${holder || 'another process'}, or was meanwhile`)
+    throw new LockedError(this.#path, `${holder || 'another process'}, or was in the meantime`)
   }
 
   async release(): Promise<void> {

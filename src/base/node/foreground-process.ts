@@ -116,7 +116,7 @@ export function runInForeground(
   for (const signal of signals) process.on(signal, forward)
   return new Promise<number>((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
-      const reason = error.code === 'ENOENT' ? 'there is no such program in PATH' : error.message
+      const reason = error.code === 'ENOENT' ? 'program not found in PATH' : error.message
       reject(new ProgramError(`cannot run ${name}: ${reason}`, NOT_STARTED))
     })
     child.once('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal!]))

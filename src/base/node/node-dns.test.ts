@@ -65,7 +65,7 @@ describe.skipIf(process.platform !== 'linux')('the command', () => {
     const { command } = await script(text)
     const failed = open({ command }).dns.present(record)
     await expect(failed).rejects.toThrow(reason)
-    await expect(failed).rejects.toThrow(/^loggerhead.acme.dns.command has failed/)
+    await expect(failed).rejects.toThrow(/^loggerhead.acme.dns.command failed/)
     await expect(failed).rejects.toThrow(`${command} present ${NAME} -value`)
   })
 
@@ -77,13 +77,15 @@ describe.skipIf(process.platform !== 'linux')('the command', () => {
 
   test('never gets a name with which a hostile authority could add lines to a script', async () => {
     const name = 'a.test\nupdate delete example.test'
-    await expect(open({ command: 'true' }).dns.present({ ...record, name })).rejects.toThrow('not a name')
+    await expect(open({ command: 'true' }).dns.present({ ...record, name })).rejects.toThrow(
+      'not a valid DNS name',
+    )
   })
 
   test('is killed with its children after two minutes', async () => {
     const { command, started } = await hanging()
     const { dns, clock } = open({ command })
-    const failed = expect(dns.present(record)).rejects.toThrow('given up after 2 minutes (waiting)')
+    const failed = expect(dns.present(record)).rejects.toThrow('timed out after 2 minutes (waiting)')
     const ended = await started()
     await clock.advance(120_000)
     await Promise.all([failed, ended()])
@@ -178,10 +180,13 @@ describe('the wait for a record', () => {
 
   type Zones = Awaited<ReturnType<typeof zones>>
   test.each<[string, (all: Zones) => unknown]>([
-    [`ns2 does not have the value at ${NAME}`, ({ ns1 }) => ns1.records.set(NAME, { TXT: ['-value'] })],
+    [
+      `ns2 does not return the expected value for ${NAME}`,
+      ({ ns1 }) => ns1.records.set(NAME, { TXT: ['-value'] }),
+    ],
     ['ns2 fails with', ({ ns2 }) => ns2.names.set(NAME, 'failure')],
     ['form a loop', ({ ns1 }) => ns1.records.set(NAME, { CNAME: [NAME] })],
-    ['the resolver knows no zone', ({ resolver }) => resolver.records.clear()],
+    ['the resolver found no zone', ({ resolver }) => resolver.records.clear()],
   ])('gives up after five minutes: %s', async (problem, arrange) => {
     const all = await zones()
     arrange(all)

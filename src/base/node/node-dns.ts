@@ -44,7 +44,7 @@ export class NodeDns implements DnsRecords {
   cleanUp = (record: DnsRecord) => this.#run('cleanup', record)
 
   async whenVisible(record: DnsRecord): Promise<void> {
-    let problem = 'no name server has answered'
+    let problem = 'no name server responded'
     await this.#within(VISIBLE_MS_MAX, async signal => {
       const aborted = new Promise<never>((_, reject) => (signal.onabort = () => reject(signal.reason)))
       for (;;) {
@@ -56,7 +56,7 @@ export class NodeDns implements DnsRecords {
       }
     }).catch((error: Error) => {
       throw new Error(
-        `the TXT record of ${record.name} is not visible, ${error.message}: ${problem}. Check that loggerhead.acme.dns.command changes this zone, or list its servers in loggerhead.acme.dns.servers`,
+        `the TXT record for ${record.name} is not visible, ${error.message}: ${problem}. Check that loggerhead.acme.dns.command updates this zone, or list its name servers in loggerhead.acme.dns.servers`,
       )
     })
   }
@@ -68,13 +68,13 @@ export class NodeDns implements DnsRecords {
 
   async #run(action: string, { name, value }: DnsRecord): Promise<void> {
     // The name comes from the authority, and scripts put it into commands without quotes.
-    if (!/^[\w.-]{1,253}$/.test(name)) throw new Error(`${JSON.stringify(name)} is not a name in DNS`)
+    if (!/^[\w.-]{1,253}$/.test(name)) throw new Error(`${JSON.stringify(name)} is not a valid DNS name`)
     const { command } = this.#options
     const env = Object.fromEntries(Object.entries(process.env).filter(([one]) => !OWN_VARIABLE.test(one)))
     const run = (signal: AbortSignal) => runQuietly([command, action, name, value], env, signal)
     await this.#within(COMMAND_MS_MAX, run).catch((error: Error) => {
       throw new Error(
-        `loggerhead.acme.dns.command has failed: ${error.message}. It must name one executable file, without arguments. Try it as the broker's user: ${command} ${action} ${name} ${value}`,
+        `loggerhead.acme.dns.command failed: ${error.message}. It must be a single executable file, without arguments. Try running it as the broker's user: ${command} ${action} ${name} ${value}`,
       )
     })
   }
@@ -83,7 +83,7 @@ export class NodeDns implements DnsRecords {
   async #within(limitMs: number, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.#isClosed) throw new Error('cancelled')
     const call = new AbortController()
-    const late = () => call.abort(new Error(`given up after ${limitMs / 60_000} minutes`))
+    const late = () => call.abort(new Error(`timed out after ${limitMs / 60_000} minutes`))
     const timer = this.#clock.after(limitMs, late, 'dns limit')
     this.#calls.add(call)
     await work(call.signal).finally(() => {
@@ -99,10 +99,10 @@ export class NodeDns implements DnsRecords {
     const ask = async (type: Type, about: string, server?: string) =>
       query(type, about, server ? await addressesOf(server) : resolvers, signal)
     const askZone = (type: Type, server: string) =>
-      ask(type, name, server).catch(({ code }) => Promise.reject(new Error(`${server} fails with ${code}`)))
+      ask(type, name, server).catch(({ code }) => Promise.reject(new Error(`${server} failed with ${code}`)))
     const serversAbove = async (child: string): Promise<readonly string[]> => {
       const zone = /\.(.+)/.exec(child)?.[1]
-      if (zone === undefined) throw new Error(`the resolver knows no zone for ${name}`)
+      if (zone === undefined) throw new Error(`the resolver found no zone for ${name}`)
       // For an alias, the resolver would return the name servers of its target.
       const found = (await ask('CNAME', zone))?.length ? [] : await ask('NS', zone)
       return found?.length ? found : serversAbove(zone)
@@ -117,7 +117,8 @@ export class NodeDns implements DnsRecords {
       // A name that exists without texts may be a zone of its own.
       const mayBeZone = !alias && !delegated && given.length === 0 && answers[lagging]?.length === 0
       delegated = mayBeZone ? await ask('NS', name) : undefined
-      if (!alias && !delegated?.length) return `${servers[lagging]} does not have the value at ${name}`
+      if (!alias && !delegated?.length)
+        return `${servers[lagging]} does not return the expected value for ${name}`
       name = alias ?? name
     }
     return `the CNAME records of ${name} form a loop`

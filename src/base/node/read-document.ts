@@ -17,7 +17,7 @@ export async function readDocument(
 ): Promise<string> {
   const address = new URL(url)
   if (!/^(?:https|file):$/.test(address.protocol))
-    throw new Error('the address must begin with https:// or file://')
+    throw new Error('the URL must start with https:// or file://')
   // One byte more shows that the document is too large.
   const wider = { ...limits, bytesMax: limits.bytesMax + 1 }
   const bytes = await (address.protocol === 'file:'
@@ -55,13 +55,15 @@ async function download(url: URL, limits: DocumentLimits, authorities?: string):
   const headers = url.username || url.password ? [['authorization', `Basic ${login}`] as const] : []
   const request = { method: 'GET', url, headers, body: Buffer.alloc(0) }
   const { status, body } = await client.send(request, limits.timeoutMs).finally(() => client.close())
-  if (status !== 200) throw new Error(`the server answered with status ${status}`)
+  if (status !== 200) throw new Error(`the server responded with status ${status}`)
   return body
 }
 
 async function readStart(url: URL, { timeoutMs, bytesMax }: DocumentLimits): Promise<Buffer> {
   const { createReadStream } = await import('node:fs')
   const file = createReadStream(url, { end: bytesMax - 1 })
-  const timer = nodeClock.after(timeoutMs, () => file.destroy(new Error(`no whole file in ${timeoutMs} ms`)))
+  const timer = nodeClock.after(timeoutMs, () =>
+    file.destroy(new Error(`the file could not be read within ${timeoutMs} ms`)),
+  )
   return Buffer.concat(await file.toArray().finally(() => timer.cancel()))
 }

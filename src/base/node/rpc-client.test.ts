@@ -131,7 +131,7 @@ test('a server that requires a certificate is named with the reason', async () =
   })
   const tls = { context: () => ({ authorities, versions }), checksName: true }
   await expect(RpcClient.connect([`127.0.0.1:${listener.address.port}`], 20_000, tls)).rejects.toThrow(
-    /it requires a certificate from its clients/,
+    /it requires a client certificate/,
   )
 })
 

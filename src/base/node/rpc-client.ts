@@ -51,7 +51,7 @@ export class RpcUnreachableError extends Error {
   readonly problem: DialProblem | undefined
 
   constructor(endpoints: readonly string[], tlsError?: TlsError, problem?: DialProblem) {
-    super(`no answer from ${endpoints.join(', ')}${tlsError ? `: ${tlsError.message}` : ''}`)
+    super(`no response from ${endpoints.join(', ')}${tlsError ? `: ${tlsError.message}` : ''}`)
     this.endpoints = endpoints
     this.tlsError = tlsError
     this.problem = problem
@@ -144,7 +144,7 @@ export class RpcClient {
     let response: Buffer | undefined
     for await (const one of call.responses) response = one
     if (call.isCancelled) throw new RpcError(DEADLINE_EXCEEDED, 'context deadline exceeded')
-    if (!response) throw new RpcError(UNKNOWN, 'the server has sent no response')
+    if (!response) throw new RpcError(UNKNOWN, 'the server sent no response')
     return response
   }
 

@@ -136,15 +136,15 @@ export class TaskThread {
 
   #require(): Worker {
     const { program } = this.#options
-    if (this.#isLost) throw new ThreadLostError('it has ended before')
-    if (!program) throw new ThreadLostError('a bundle does not have its program')
+    if (this.#isLost) throw new ThreadLostError('it exited earlier')
+    if (!program) throw new ThreadLostError('its script is missing from the bundle')
     try {
       this.#worker ??= this.#start(program)
       return this.#worker
     } catch (error) {
       // Node's permission model can forbid worker threads.
       this.#isLost = true
-      throw new ThreadLostError('it may not be started', { cause: error })
+      throw new ThreadLostError('it is not allowed to start', { cause: error })
     }
   }
 
@@ -201,7 +201,7 @@ export class TaskThread {
     this.#worker = undefined
     this.#isLost = true
     this.#syncs[0] = 0
-    const lost = new ThreadLostError(failure?.message ?? 'it has ended', { cause: failure })
+    const lost = new ThreadLostError(failure?.message ?? 'it exited', { cause: failure })
     for (const { reject } of this.#waiting.values()) reject(lost)
     this.#waiting.clear()
   }

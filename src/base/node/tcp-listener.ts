@@ -13,8 +13,8 @@ export const TCP_KEEP_ALIVE_MS = 60_000
 const BACKLOG = 4_096
 const STUCK_MS = 1_000
 const FAKED_TICKS =
-  'process.nextTick is faked, and no socket of Node works without it; ' +
-  "leave it out of the fake timers, as in useFakeTimers({ toNotFake: ['nextTick'] })"
+  "process.nextTick is faked, and Node's sockets do not work without it; exclude it from the fake " +
+  "timers, as in useFakeTimers({ toNotFake: ['nextTick'] })"
 
 interface TcpListenerOptions {
   readonly accept: (socket: Socket) => void

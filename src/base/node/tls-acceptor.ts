@@ -113,7 +113,7 @@ export class TlsAcceptor {
         const certificate = socket.getPeerX509Certificate()
         if (certificate) subjects.set(socket, subjectNameOf(certificate.raw))
       } catch (error) {
-        return fail(`the name in the client's certificate cannot be read: ${(error as Error).message}`)
+        return fail(`cannot read the subject of the client's certificate: ${(error as Error).message}`)
       }
       succeed()
       socket._releaseControl()
@@ -129,14 +129,14 @@ export class TlsAcceptor {
       this.#tls.failed?.(host, reason)
       socket.destroy()
     }
-    const timer = nodeClock.after(leftMs, () => fail('the handshake took too long'))
+    const timer = nodeClock.after(leftMs, () => fail('the handshake timed out'))
     socket.on('error', error => {
       fail(reasonOf(error))
       socket.destroy() // Node leaves it open if the error comes after the handshake
     })
     socket.once('close', () => {
       timer.cancel()
-      fail('the client has closed the connection during the handshake')
+      fail('the client closed the connection during the handshake')
     })
     const succeed = () => {
       timer.cancel()
@@ -175,14 +175,14 @@ export class TlsAcceptor {
     // A client need not have a certificate if it is only requested. But a wrong one is always refused.
     if (!socket.getPeerX509Certificate())
       return clientCertificates === 'required'
-        ? { code: '', reason: 'the client has no certificate' }
+        ? { code: '', reason: 'the client sent no certificate' }
         : undefined
     // Without a trust store, OpenSSL asks the machine's authorities, whose certificates anybody can get.
     const error = hasAuthorities
       ? verdictOn(socket)
       : { code: '', message: 'the listener has no trust store' }
     if (!error) return undefined
-    return { code: error.code ?? '', reason: `the client's certificate is not accepted: ${error.message}` }
+    return { code: error.code ?? '', reason: `the client's certificate was rejected: ${error.message}` }
   }
 }
 
@@ -196,7 +196,7 @@ function challengeSocket(accepted: Socket, answer: Answer): Tls.TLSSocket {
     SNICallback(name, use) {
       try {
         const found = answer(name)
-        if (!found) throw new Error('the client asks for a challenge of ACME that is not open')
+        if (!found) throw new Error('the client requested an ACME challenge that is not pending')
         use(null, secureContextOf({ ...found, versions }))
       } catch (error) {
         use(error as Error)
@@ -210,7 +210,7 @@ function challengeSocket(accepted: Socket, answer: Answer): Tls.TLSSocket {
  */
 function verdictOn(socket: ServerSocket): { code?: string; message: string } | null {
   if (socket._handle?.verifyError) return socket._handle.verifyError()
-  const code = String(socket.authorizationError ?? 'it could not be checked')
+  const code = String(socket.authorizationError ?? 'it could not be verified')
   return socket.authorized ? null : { code, message: code }
 }
 
@@ -237,11 +237,11 @@ function secureContextOf({
 }
 
 const reasons: readonly (readonly [code: RegExp, reason: string])[] = [
-  [/HTTP_REQUEST/, 'the client speaks HTTP without TLS'],
-  [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|RECORD_LAYER_FAILURE/, 'the client does not speak TLS'],
-  [/UNSUPPORTED_PROTOCOL|VERSION_TOO_LOW/, 'the client knows only versions of TLS that are not allowed'],
-  [/NO_SHARED_CIPHER/, 'the client knows none of the allowed ciphers'],
-  [/PEER_DID_NOT_RETURN/, 'the client has no certificate'],
+  [/HTTP_REQUEST/, 'the client sent plain HTTP to a TLS port'],
+  [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|RECORD_LAYER_FAILURE/, 'the client is not using TLS'],
+  [/UNSUPPORTED_PROTOCOL|VERSION_TOO_LOW/, 'the client supports none of the allowed TLS versions'],
+  [/NO_SHARED_CIPHER/, 'the client supports none of the allowed ciphers'],
+  [/PEER_DID_NOT_RETURN/, 'the client sent no certificate'],
   [
     /ALERT_(UNKNOWN_CA|CERTIFICATE_UNKNOWN|BAD_CERTIFICATE)/,
     "the client does not trust this broker's certificate",

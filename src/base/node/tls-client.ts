@@ -74,34 +74,34 @@ const problems: readonly (readonly [pattern: RegExp, problem: TlsProblem, text: 
   [
     /SELF_SIGNED_CERT|UNABLE_TO_(?:VERIFY|GET_ISSUER)|^CERT_(?:UNTRUSTED|REJECTED|SIGNATURE_FAILURE)/,
     'unknown-authority',
-    'its certificate does not come from a trusted authority',
+    'its certificate is not signed by a trusted CA',
   ],
   [/^CERT_HAS_EXPIRED/, 'expired', 'its certificate has expired'],
   [/^CERT_NOT_YET_VALID/, 'expired', 'its certificate is not valid yet'],
   [
     /ALERT_(?:CERTIFICATE_REQUIRED|BAD_CERTIFICATE|NO_CERTIFICATE)/,
     'refused-certificate',
-    'it requires a certificate from its clients',
+    'it requires a client certificate',
   ],
   [
     /ALERT_CERTIFICATE_EXPIRED/,
     'refused-certificate',
-    'the certificate of this client has expired, or is not valid yet',
+    "this client's certificate has expired or is not valid yet",
   ],
   [
     /ALERT_(?:UNKNOWN_CA|CERTIFICATE_|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED)/,
     'refused-certificate',
-    'it does not accept the certificate of this client',
+    "it rejected this client's certificate",
   ],
   [
     /ALERT_(?:HANDSHAKE_FAILURE|PROTOCOL_VERSION|INSUFFICIENT_SECURITY)|UNSUPPORTED_PROTOCOL|NO_CIPHERS/,
     'nothing-in-common',
-    'it accepts neither the versions of TLS nor the ciphers of this client',
+    "it supports none of this client's TLS versions or ciphers",
   ],
   [
     /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|RECORD_LAYER_FAILURE|HTTP_REQUEST/,
     'no-tls',
-    'it does not speak TLS',
+    'it is not using TLS',
   ],
 ]
 

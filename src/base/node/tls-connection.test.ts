@@ -131,7 +131,7 @@ test.each(['requested', 'required'] as const)(
     const stranger = certificateText('stranger.pem')
     expect(await ask(port, { key: stranger, cert: stranger })).toBeUndefined()
     await until(() => reasons.length > 0)
-    expect(reasons).toEqual([expect.stringContaining("the client's certificate is not accepted")])
+    expect(reasons).toEqual([expect.stringContaining("the client's certificate was rejected")])
   },
 )
 
@@ -148,12 +148,12 @@ test('where a certificate is required, a client without one is refused', async (
   const { port, reasons, closes } = await serve({ clientCertificates: 'required' })
   expect(await ask(port)).toBeUndefined()
   await until(() => closes() === 1)
-  expect(reasons).toEqual(['the client has no certificate'])
+  expect(reasons).toEqual(['the client sent no certificate'])
 })
 
 test.each([
-  ['HTTP', 'GET / HTTP/1.1\r\n\r\n', 'the client speaks HTTP without TLS'],
-  ['Kafka', '\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff', 'the client does not speak TLS'],
+  ['HTTP', 'GET / HTTP/1.1\r\n\r\n', 'the client sent plain HTTP to a TLS port'],
+  ['Kafka', '\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff', 'the client is not using TLS'],
 ])('a client that speaks plain %s is disconnected, and the reason is reported', async (_, bytes, reason) => {
   const { port, reasons, closes } = await serve()
   const socket = dialPlain({ port, host: '127.0.0.1' })
@@ -168,7 +168,7 @@ test('a client that does not finish its handshake is disconnected', async () => 
   const { port, reasons, closes } = await serve({ handshakeMs: 10 })
   sockets.push(dialPlain({ port, host: '127.0.0.1' }).on('error', () => {}))
   await until(() => closes() === 1)
-  expect(reasons).toEqual(['the handshake took too long'])
+  expect(reasons).toEqual(['the handshake timed out'])
 })
 
 test('a connection that is refused or paused at once costs no handshake', async () => {
@@ -217,8 +217,8 @@ test('clients with old versions of TLS or other ciphers are refused with a reaso
   expect(await ask(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' })).toBeUndefined()
   await until(() => reasons.length === 2)
   expect(reasons).toEqual([
-    'the client knows only versions of TLS that are not allowed',
-    'the client knows none of the allowed ciphers',
+    'the client supports none of the allowed TLS versions',
+    'the client supports none of the allowed ciphers',
   ])
 })
 
@@ -287,9 +287,9 @@ test('a listener that answers challenges treats all other clients as usual', asy
     await until(() => reasons.length > before)
   }
   expect(reasons).toEqual([
-    'the client asks for a challenge of ACME that is not open',
-    'the client speaks HTTP without TLS',
-    'the client has closed the connection during the handshake',
+    'the client requested an ACME challenge that is not pending',
+    'the client sent plain HTTP to a TLS port',
+    'the client closed the connection during the handshake',
   ])
 })
 
@@ -306,5 +306,5 @@ test('a greeting of a challenge may arrive in pieces, but half of one runs out o
   await once(socket, 'secureConnect')
   expect(socket.alpnProtocol).toBe('acme-tls/1')
   await until(() => reasons.length > 0)
-  expect(reasons).toEqual(['the handshake took too long'])
+  expect(reasons).toEqual(['the handshake timed out'])
 })

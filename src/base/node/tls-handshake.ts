@@ -24,7 +24,7 @@ export async function shakeHands(
   const socket = dialWithTls(address, client)
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const timer = nodeClock.after(timeoutMs, () =>
-    reject(Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' })),
+    reject(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' })),
   )
   socket.on('error', error => reject(tlsErrorOf(error)))
   socket.once('secureConnect', resolve)

@@ -133,7 +133,8 @@ export class FolderObjectStore implements ObjectStore {
     const what = `${method} ${this.url}/${name}`
     return this.#calls.run(what, async call => {
       try {
-        if (++this.#unfinished > WAITING_MAX) throw new Error('too many calls wait for the file system')
+        if (++this.#unfinished > WAITING_MAX)
+          throw new Error('too many operations are waiting for the file system')
         return await this.#running.run(() => {
           call.signal.throwIfAborted()
           return work(call)
@@ -152,7 +153,10 @@ export class FolderObjectStore implements ObjectStore {
   #pathOf(name: string): string {
     const parts = name.split('/')
     if (parts[0] === UPLOADS || parts.some(part => /^\.{0,2}$|[\\\0]/.test(part)))
-      throw new ObjectStoreError('refused', `${JSON.stringify(name)} cannot name an object in ${this.url}`)
+      throw new ObjectStoreError(
+        'refused',
+        `${JSON.stringify(name)} is not a valid object name in ${this.url}`,
+      )
     return `${this.#root}/${name}`
   }
 
@@ -168,7 +172,7 @@ export class FolderObjectStore implements ObjectStore {
     const isMounted = !names.every(isIgnoredFile)
     this.#wasMounted ||= isMounted
     if (isMounted || (!this.#wasMounted && this.#options.isUnused())) return isMounted
-    const remedy = `mount its volume, or, to begin with an empty store, create the folder ${UPLOADS} in it`
+    const remedy = `mount its volume or, to start with an empty object store, create the directory ${UPLOADS} in it`
     throw new ObjectStoreError('refused', `${this.url} is missing or empty: ${remedy}`)
   }
 

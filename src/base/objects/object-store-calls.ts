@@ -30,10 +30,10 @@ export class ObjectStoreCalls {
 
   /** Runs `work`. `what` names the call in messages, as in `GET s3://bucket/name`. */
   async run<T>(what: string, work: (call: ObjectStoreCall) => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw new ObjectStoreError('unavailable', `${what}: the store is closed`)
+    if (this.#isClosed) throw new ObjectStoreError('unavailable', `${what}: the object store is closed`)
     const aborting = new AbortController()
     const aborted = Promise.withResolvers<never>()
-    const abort = (reason = 'the store is closed') => {
+    const abort = (reason = 'the object store is closed') => {
       const error = new ObjectStoreError('unavailable', `${what}: ${reason}`)
       aborted.reject(error)
       aborting.abort(error)

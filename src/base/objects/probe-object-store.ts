@@ -18,12 +18,13 @@ export async function probeObjectStore(
     put: () => store.put(name, [CONTENT]),
     async get() {
       const bytes = await store.get(name, range)
-      if (!bytes.equals(CONTENT.subarray(1, 9))) throw new Error(`${name} came back with other bytes`)
+      if (!bytes.equals(CONTENT.subarray(1, 9)))
+        throw new Error(`${name} was read back with different contents`)
     },
     async list() {
       const [found] = await store.list(name, 1)
       if (isStored() && found?.name !== name)
-        throw new Error(`a listing lacks ${name}, which was just stored`)
+        throw new Error(`${name} was just stored, but is missing from the listing`)
     },
     delete: () => store.delete(name),
   }

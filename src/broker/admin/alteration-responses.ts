@@ -91,7 +91,7 @@ function deadLetterUserOf(
   if (!isGrantedOnNamedTopic(context, AclOperation.WRITE, topic))
     throw new KafkaError(
       'TOPIC_AUTHORIZATION_FAILED',
-      `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,
+      `${DEAD_LETTER_TOPIC} requires WRITE permission on topic ${topic}`,
     )
   // Otherwise a user without READ could turn copies on, and wait until an administrator names a topic.
   const inheritsCopies =
@@ -99,7 +99,7 @@ function deadLetterUserOf(
   if (inheritsCopies && context.broker.authorizer && (present.runAs?.user ?? user) !== user)
     throw new KafkaError(
       'INVALID_CONFIG',
-      `another user has set ${DEAD_LETTER_COPIES}=true, and the copies would use your rights: set it to true or false in the same request`,
+      `another user set ${DEAD_LETTER_COPIES}=true, and the copies would use your permissions: set it to true or false in the same request`,
     )
   return caller
 }

@@ -51,7 +51,7 @@ test('below the reserve, producing fails and everything else works', { tags: 'sy
   const { client } = await startLiveBroker({ dataDir: folder, config })
   const answer = await produce(client, 't', ['refused'])
   expect([answer.errorCode, answer.baseOffset]).toEqual([STORAGE_ERROR, -1])
-  expect(answer.errorMessage).toMatch(/bytes left/)
+  expect(answer.errorMessage).toMatch(/bytes free/)
   expect(await fetchAll(client, 't')).toEqual(['before'])
   const deleted = await client.request(DeleteTopics, 3, { topicNames: ['t'], timeoutMs: 1_000 })
   expect(deleted.responses[0]?.errorCode).toBe(0)

@@ -19,7 +19,7 @@ export function readPartitionsMax(settings: SettingsReader): number {
 export function requireFewPartitions(count: number, settings: SettingsReader): void {
   const max = readPartitionsMax(settings)
   if (count <= max) return
-  const text = `${count} partitions in one request, ${max} are allowed`
+  const text = `the request contains ${count} partitions, but the limit is ${max}`
   throw new LimitError('loggerhead.partitions.max', 'INVALID_REQUEST', text)
 }
 
@@ -40,6 +40,6 @@ export function checkNewPartitions(
   // The controller refuses the other counts before it plans anything.
   const total = counts.filter(count => count > 0 && count <= perBroker).reduce((sum, count) => sum + count, 0)
   if (total <= max) return undefined
-  const text = `the request adds ${total} partitions, and a broker holds at most ${perBroker} (loggerhead.partitions.max)`
+  const text = `the request adds ${total} partitions, but a broker can hold at most ${perBroker} (loggerhead.partitions.max)`
   return new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
 }

@@ -141,7 +141,7 @@ export class TopicCreation implements TopicAdmin {
       if (Math.max(partitions, [...assignments].length) > 1)
         throw new KafkaError(
           'INVALID_PARTITIONS',
-          `${name} must have one partition, which orders all schemas`,
+          `${name} must have exactly one partition, so that all schemas are ordered`,
         )
     }
     requireTierRules({ name, wanted }, this.#settings)
@@ -159,7 +159,10 @@ export class TopicCreation implements TopicAdmin {
     const { errorCode, errorMessage } = answer.topics[0]!
     if (errorCode !== ErrorCode.NONE) return errorFromCode(errorCode, errorMessage)
     const created = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
-    return created ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic was deleted at once')
+    return (
+      created ??
+      new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic was deleted immediately after it was created')
+    )
   }
 }
 

@@ -25,8 +25,8 @@ const KEYS_MAX = 10_000
 const USER_KEYS_MAX = 100
 const NAME_LENGTH_MAX = 1_024
 const SETTING = 'delegation.token.secret.key'
-const NO_SECRET = `with logins or access rules, keys need a secret: set ${SETTING} on all nodes`
-const NO_KEY = 'there is no such access key that this user may delete'
+const NO_SECRET = `access keys require a secret when authentication or ACLs are enabled: set ${SETTING} on all nodes`
+const NO_KEY = 'the access key does not exist, or this user may not delete it'
 
 export function findAccessKey(broker: BrokerWithUsers, accessKeyId: string) {
   const key = broker.cluster.metadata.accessKeys.get(accessKeyId)
@@ -77,7 +77,7 @@ export async function issueAccessKey(caller: Caller, user: string, isJaasUser: b
     caller.broker.logger.limited(
       'access-key-seed',
       { event: 'access-key-in-metadata', accessKeyId: id },
-      `a backup reveals the secret of this access key: to prevent that, set ${SETTING} on all nodes, and replace the key`,
+      `a backup would reveal the secret of this access key: to prevent that, set ${SETTING} on all nodes and replace the key`,
     )
   return { accessKeyId: id, secretAccessKey: secret, user }
 }

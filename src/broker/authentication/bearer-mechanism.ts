@@ -37,7 +37,7 @@ export function bearerMechanism(parts: BearerParts, listener: string): OAuthBear
   }
   return new OAuthBearer(logIn, reason => {
     const fields = { event: 'token-refused', listener, reason }
-    logger.limited('token-refused', fields, 'the token of a client was refused')
+    logger.limited('token-refused', fields, "rejected a client's token")
   })
 }
 
@@ -52,7 +52,7 @@ function checkOf(parts: BearerParts, listener: string): CheckToken {
   }
   const url = config.valueFor(listener, 'sasl.oauthbearer.jwks.endpoint.url')
   if (!url) {
-    const text = 'everybody can log in as anybody, because loggerhead.oauthbearer.unsigned.enable is true'
+    const text = 'anyone can authenticate as any user, because loggerhead.oauthbearer.unsigned.enable is true'
     logger.warn({ event: 'unsigned-tokens', listener }, text)
     return unsignedTokens(rules, clock)
   }

@@ -90,7 +90,7 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
     const created = await leaders.callController(bootstrapMethod, request, CALL_OPTIONS)
     if (created === 'nothing') return
     const names = [...configured, ...(created === 'all' ? others : [])].map(([name]) => name)
-    if (names.length > 0) logger.info({ event: 'first-users', users: names }, 'created the first users')
+    if (names.length > 0) logger.info({ event: 'first-users', users: names }, 'created the initial users')
     for (const acl of created === 'all' ? acls : [])
       logger.info({ event: 'apply', action: 'create-acl' }, `applied: create ACL ${aclText(acl)}`)
   } catch (error) {
@@ -99,7 +99,7 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
     const { errorMessage } = wireErrorOf(error, broker)
     logger.error(
       { event: 'first-users', error: errorMessage },
-      'the users in loggerhead.users were not created',
+      'could not create the users in loggerhead.users',
     )
   }
 }
@@ -115,7 +115,7 @@ function warnOfMissingUsers({ config, logger }: BrokerCore): void {
   if (listeners.length === 0) return
   logger.warn(
     { event: 'no-users', listeners },
-    'no client can log in on these listeners, because there is no user yet, and no default user: set LOGGERHEAD_USERS=NAME:PASSWORD',
+    'no client can authenticate on these listeners, because no user exists yet and there is no default user: set LOGGERHEAD_USERS=NAME:PASSWORD',
   )
 }
 

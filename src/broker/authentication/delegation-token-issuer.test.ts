@@ -108,7 +108,7 @@ test('a cluster has at most 10,000 tokens', async () => {
       ...times,
     })
   await issuer.create(people, -1)
-  await expect(issuer.create(people, -1)).rejects.toThrow('a cluster may have 10000 delegation tokens')
+  await expect(issuer.create(people, -1)).rejects.toThrow('a cluster is limited to 10000 delegation tokens')
 })
 
 test('without a key there are no tokens', async () => {
@@ -131,7 +131,7 @@ test('tokens are limited in bytes: each one, those of an owner or a requester, a
   await expect(create('User:a', 'User:c')).rejects.toThrow('the delegation tokens of User:a')
   await expect(create('User:c', 'User:b')).rejects.toThrow('the delegation tokens of User:b')
   await Promise.allSettled(Array.from({ length: 1_000 }, (_, i) => create(`User:${i}`)))
-  await expect(create('User:c')).rejects.toThrow('a cluster may have')
+  await expect(create('User:c')).rejects.toThrow('a cluster is limited to')
   // Expired tokens make room before their periodic removal.
   await clock.advance(1_000)
   await create('User:a')

@@ -68,7 +68,7 @@ export class DelegationTokenIssuer {
     if (!this.#secrets) return
     const everyMs = config.value('delegation.token.expiry.check.interval.ms')
     const onFailure = (error: unknown) => {
-      const text = `expired delegation tokens cannot be removed: ${error}`
+      const text = `could not remove expired delegation tokens: ${error}`
       options.logger.limited('expired-tokens', { event: 'expired-tokens-kept' }, text)
     }
     this.#task = options.tasks.start('token-expiry', { everyMs, onFailure }, () => this.#removeExpired())

@@ -32,7 +32,7 @@ export function openSignedLogins(
   )
 
   function record(request: Request, timeoutMs: number): Promise<void> {
-    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller does not answer')
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller did not respond')
     const call = leaders.callController(recordMethod, request, { timeoutMs, searchMs: timeoutMs })
     return withTimeout(clock, timeoutMs, call, late, 'record-login')
   }
@@ -44,7 +44,7 @@ export function openSignedLogins(
     random: random.fork('signed-logins'),
     publish: publicKey =>
       record({ publicKey }, PUBLISH_MS).catch(error => {
-        const text = `other brokers do not accept the login tokens of this one yet: ${error}`
+        const text = `other brokers do not accept this broker's login tokens yet: ${error}`
         logger.limited('login-key', { event: 'login-key-unpublished' }, text)
       }),
     revoke: (account, logout) =>
@@ -52,7 +52,7 @@ export function openSignedLogins(
         if (!isFailoverError(error)) throw error
         throw new KafkaError(
           'REQUEST_TIMED_OUT',
-          'no controller responds, so the token may still be valid: log out again when the cluster is healthy',
+          'no controller responded, so the token may still be valid: log out again when the cluster is healthy',
         )
       }),
   })

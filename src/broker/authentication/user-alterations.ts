@@ -40,7 +40,10 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
     // Without access rules, a stranger could make himself `root` of the key-value store.
     const { isEnabled } = cluster.metadata.storeAccess
     if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
-      throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'the key-value store has logins, so log in first')
+      throw new KafkaError(
+        'CLUSTER_AUTHORIZATION_FAILED',
+        'authentication is enabled for the key-value store, so authenticate first',
+      )
     const altered = await cluster.admin.changeAccess(() => {
       const { credentials } = cluster.metadata
       // A request that has waited behind its user's deletion must not undo it.
@@ -49,10 +52,7 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
     })
     for (const { user } of altered.filter(({ error }) => !error)) {
       const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
-      logger.info(
-        fields,
-        revoked.has(user) ? 'a user was revoked' : 'the password of a user was set or deleted',
-      )
+      logger.info(fields, revoked.has(user) ? 'a user was revoked' : "a user's password was set or deleted")
     }
     return altered.map(({ user, error }) => ({
       user,

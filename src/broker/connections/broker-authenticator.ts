@@ -89,7 +89,7 @@ export class BrokerAuthenticator implements LoginOutcomes {
     this.#options.logger.limited(
       `login ${user} ${client}`,
       { event: 'login', user, client, mechanism },
-      'a client has logged in',
+      'a client authenticated',
       'info',
     )
   }
@@ -97,14 +97,14 @@ export class BrokerAuthenticator implements LoginOutcomes {
   failed(client: string, mechanism: string, reason: string): number {
     this.counters.failed++
     const fields = { event: 'login-failed', client, mechanism, reason }
-    this.#options.logger.limited(`login-failed ${client}`, fields, 'a login has failed')
+    this.#options.logger.limited(`login-failed ${client}`, fields, 'authentication failed')
     return this.#delays.failed(client)
   }
 
   expired(client: string): void {
     this.counters.expired++
     const fields = { event: 'login-failed', client, reason: 'timeout' }
-    this.#options.logger.limited(`login-failed ${client}`, fields, 'a client has not logged in in time')
+    this.#options.logger.limited(`login-failed ${client}`, fields, 'a client did not authenticate in time')
   }
 }
 

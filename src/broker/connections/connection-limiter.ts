@@ -173,7 +173,7 @@ export class ConnectionLimiter {
     const connect: Network['connect'] = async (address, begin, signal, tls) => {
       if (!this.#hasDescriptorFor(this.#outbound)) {
         this.#options.limitHits.record('loggerhead.open.files.reserve')
-        const message = 'services have used up their share of the file descriptors: raise ulimit -n'
+        const message = 'services have used up their share of the file descriptors: increase ulimit -n'
         throw Object.assign(new Error(message), { code: 'EMFILE' })
       }
       this.#outbound++

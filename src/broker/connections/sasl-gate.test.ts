@@ -87,7 +87,7 @@ describe('before the login', () => {
   test('only the requests of a login are served', () => {
     const { ask } = open()
     for (const api of [ApiVersions, SaslHandshake, SaslAuthenticate]) expect(ask(api)).toBe(SERVED)
-    expect(() => ask(Metadata)).toThrow('before the login')
+    expect(() => ask(Metadata)).toThrow('before authentication')
   })
 
   test('a client that sends something else instead of its last message learns of it', async () => {
@@ -102,7 +102,7 @@ describe('before the login', () => {
   test('a large request gets no answer, because the answer could be large as well', async () => {
     const { gate, ask } = open()
     await gate.handshake('PLAIN', 1)
-    expect(() => ask(Metadata, 20_000)).toThrow('before the login')
+    expect(() => ask(Metadata, 20_000)).toThrow('before authentication')
   })
 
   test('the check of a password ends when the client has left', async () => {
@@ -170,7 +170,7 @@ describe('a session that ends', () => {
     const { ask, logIn } = open()
     expect(await logIn()).toMatchObject({ sessionLifetimeMs: 60_000 })
     await clock.advance(60_000)
-    expect(() => ask(Metadata)).toThrow('the session has ended')
+    expect(() => ask(Metadata)).toThrow('the session has expired')
     expect(ask(SaslHandshake)).toBe(SERVED)
     expect(await logIn()).toMatchObject({ errorCode: ErrorCode.NONE })
     expect(ask(Metadata)).toBe(SERVED)
@@ -198,7 +198,7 @@ test('a deleted user loses its connections', async () => {
   const { ask, logIn } = open()
   await logIn()
   deleted.add('alice')
-  expect(() => ask(Metadata)).toThrow('the session has ended')
+  expect(() => ask(Metadata)).toThrow('the session has expired')
 })
 
 test('the connection can tell that its user was deleted while a request waited', async () => {

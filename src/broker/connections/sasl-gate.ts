@@ -152,14 +152,14 @@ export class SaslGate implements SaslDialog, RequestDispatcher {
     const { dispatcher } = this.#options
     if (this.#session && !this.#exchange) {
       if (this.#isValid(this.#session)) return dispatcher.dispatch(frame, session, ref, holder)
-      if (frame.readUInt16BE(0) !== SaslHandshake.key) throw new LoginRequired('the session has ended')
+      if (frame.readUInt16BE(0) !== SaslHandshake.key) throw new LoginRequired('the session has expired')
     }
     if (this.#isRaw) return this.#takeRaw(frame)
     const apiKey = frame.readUInt16BE(0)
     const isOpen = this.#exchange ? OPEN_DURING_LOGIN : OPEN_TO_ALL
     if (isOpen.includes(apiKey)) return dispatcher.dispatch(frame, session, ref, holder)
     if (!this.#exchange || frame.length > REFUSED_BYTES_MAX)
-      throw new LoginRequired('a request arrived before the login')
+      throw new LoginRequired('a request arrived before authentication')
     // Some clients leave out the last message of a login, or do not wait for its answer.
     const errorMessage = 'Unexpected request during SASL authentication'
     const refusal = dispatcher.refuse(frame, { errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage })
@@ -249,10 +249,10 @@ export class SaslGate implements SaslDialog, RequestDispatcher {
     const connection = this.#connection!
     const mechanism = this.#mechanism
     if (this.#session && this.#session.login.user !== login.user)
-      throw new LoginError('Another user cannot take over the connection')
+      throw new LoginError('Cannot reauthenticate as a different user')
     const limits = [sessionMs(mechanism) || Infinity, (login.expiresAt ?? Infinity) - clock.wall()]
     const lifetimeMs = Math.floor(Math.min(...limits))
-    if (lifetimeMs <= 0) throw new LoginError('The login has expired')
+    if (lifetimeMs <= 0) throw new LoginError('The credentials have expired')
     if (this.#endAttempt) throttle.succeeded(login.user, this.#host)
     this.#leaveThrottle()
     connection.admit(login)

@@ -102,9 +102,9 @@ test('a client changes the certificate of a listener, but not to one that cannot
   const first = await serial()
   expect(await use(join(folder, 'none.pem'))).toMatchObject({
     errorCode: ErrorCode.INVALID_REQUEST,
-    errorMessage: expect.stringContaining('there is no such file'),
+    errorMessage: expect.stringContaining('the file does not exist'),
   })
-  expect((await use(certificatePath('alice.pem'))).errorMessage).toContain('another subject')
+  expect((await use(certificatePath('alice.pem'))).errorMessage).toContain('a different subject')
   expect(await serial()).toBe(first)
   await copyFile(certificatePath('next-server.pem'), place)
   expect((await use(place)).errorCode).toBe(ErrorCode.NONE)

@@ -325,10 +325,7 @@ export class SocketServer {
     const user = tls.findUser(certificateSubject)
     if (user !== undefined) client.admit(this.#options.logins.certificateLoginOf(user))
     else {
-      tls.failed(
-        client.clientHost,
-        `no rule of ssl.principal.mapping.rules has a name for ${certificateSubject}`,
-      )
+      tls.failed(client.clientHost, `no rule in ssl.principal.mapping.rules matches ${certificateSubject}`)
       client.destroy()
     }
   }

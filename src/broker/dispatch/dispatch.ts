@@ -115,12 +115,12 @@ export class Dispatcher implements RequestDispatcher {
     const { apiKey, apiVersion, correlationId, clientId } = header
     session.usage?.recordRequest(clientId, frame.length)
     const handler = this.#handlers[apiKey]
-    if (!handler) throw new RefusedRequest(`API key ${apiKey} is not served`)
+    if (!handler) throw new RefusedRequest(`API key ${apiKey} is not supported`)
     const refusal = session.release && this.#refuseOutside(session.release, handler, header, frame, session)
     if (refusal) return refusal
     if (apiVersion < handler.refusedBelow || apiVersion > handler.versions[1]) {
       if (handler.api.key === ApiVersions.key) return refuseApiVersions(correlationId, this.#broker.apis())
-      throw new RefusedRequest(`${handler.api.name} version ${apiVersion} is not served`)
+      throw new RefusedRequest(`${handler.api.name} version ${apiVersion} is not supported`)
     }
     return handler.serve(reader, {
       broker: this.#broker,
@@ -142,7 +142,7 @@ export class Dispatcher implements RequestDispatcher {
     const { apiKey, apiVersion: version, correlationId } = readRequestHeader(reader, this.#flexibleSince)
     const handler = this.#handlers[apiKey]
     if (!handler || version < handler.refusedBelow || version > handler.versions[1])
-      throw new RefusedRequest(`API key ${apiKey} version ${version} is not served`)
+      throw new RefusedRequest(`API key ${apiKey} version ${version} is not supported`)
     const { api } = handler
     const request = decodeLeading(reader, api.request, version) as AnyBody
     return encodeResponse(api, version, correlationId, refuseAll(api, request, { version }, error))
@@ -164,8 +164,8 @@ export class Dispatcher implements RequestDispatcher {
       return refuseApiVersions(correlationId, apiKeys)
     }
     const kafka = `Kafka ${release.name} (loggerhead.kafka.version)`
-    if (!versions) throw new RefusedRequest(`${kafka} has no ${api.name}`)
-    if (!isListed) throw new RefusedRequest(`${kafka} has no version ${apiVersion} of ${api.name}`)
+    if (!versions) throw new RefusedRequest(`${kafka} does not support ${api.name}`)
+    if (!isListed) throw new RefusedRequest(`${kafka} does not support version ${apiVersion} of ${api.name}`)
     const errorCode = ErrorCode.UNSUPPORTED_VERSION
     const errorMessage = `${kafka} has ${api.name} disabled by default`
     const client = { client: clientHost, clientId: truncateName(clientId ?? '') }

@@ -166,14 +166,13 @@ class FaultInjector implements Faults, Interceptor {
 
   #requireApi(name: string, effect: FaultEffect, options: InternalFaultOptions): AnyApi {
     const api = this.#apis.get(name)
-    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
+    if (!api) throw new TypeError(`Loggerhead does not support ${name}, so faults cannot be injected into it`)
     if (effect.kind === 'error') requireKnownError(effect.error)
-    if (options.bucket !== undefined)
-      throw new TypeError(`${name} is no operation of S3: leave out \`bucket\``)
+    if (options.bucket !== undefined) throw new TypeError(`${name} is not an S3 operation: remove \`bucket\``)
     const shape = cachedResponseShape(api, api.versions[1])
     for (const subject of ['topic', 'partition'] as const) {
       if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
-      throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
+      throw new TypeError(`${name} does not return errors for individual ${subject}s: remove \`${subject}\``)
     }
     return api
   }
@@ -240,7 +239,7 @@ class FaultInjector implements Faults, Interceptor {
     if (!after.some(drops) && !session.isClosed) return changed
     for (const ref of holder.held ?? []) ref.release()
     holder.held = null
-    throw new DroppedConnection(`a fault drops the connection after ${call.api.name}`)
+    throw new DroppedConnection(`an injected fault dropped the connection after ${call.api.name}`)
   }
 
   /**
@@ -293,15 +292,15 @@ function requireKnownError(error: string): void {
   if (!Object.hasOwn(ErrorCode, error)) {
     // kafkajs still has the name that Kafka gave up in version 2.6.
     const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
-    throw new TypeError(`Kafka has no error ${error}${didYouMean(meant, Object.keys(ErrorCode))}`)
+    throw new TypeError(`Kafka has no error named ${error}${didYouMean(meant, Object.keys(ErrorCode))}`)
   }
 }
 
 function requireS3Fault(effect: FaultEffect, options: InternalFaultOptions): void {
   if (effect.kind === 'error' && !(S3_ERRORS as readonly string[]).includes(effect.error))
-    throw new TypeError(`a fault of S3 cannot have the error ${effect.error}, only ${S3_ERRORS.join(', ')}`)
+    throw new TypeError(`an S3 fault cannot return the error ${effect.error}, only ${S3_ERRORS.join(', ')}`)
   for (const name of ['topic', 'partition', 'clientId'] as const)
-    if (options[name] !== undefined) throw new TypeError(`a request of S3 has no ${name}: leave it out`)
+    if (options[name] !== undefined) throw new TypeError(`an S3 request has no ${name}: remove it`)
 }
 
 function drops({ effect }: LiveFault): boolean {
@@ -320,7 +319,8 @@ function errorsOf(faults: readonly LiveFault[], shape: ResponseShape): ResponseE
  */
 function responseTo(call: KafkaCall, faults: readonly LiveFault[], shape: ResponseShape): PendingResponse {
   const { api, request } = call
-  if (faults.some(drops)) throw new DroppedConnection(`a fault drops the connection before ${api.name}`)
+  if (faults.some(drops))
+    throw new DroppedConnection(`an injected fault dropped the connection before ${api.name}`)
   const refusals = errorsOf(faults, shape)
   if (refusals.length > 0 && hasShareSession(api)) return shareResponseTo(call, refusals)
   const written: ResponseError[] = []

@@ -123,7 +123,13 @@ export class LiveFault implements Fault {
   /** Returns the error response for the part of the request that the fault applies to. */
   refusal(shape: ResponseShape, error: ErrorName): ResponseError {
     const depth = errorDepth(shape, error, this.#part)!
-    return { shape, depth, code: ErrorCode[error], text: `${error}, by a fault`, part: this.#part }
+    return {
+      shape,
+      depth,
+      code: ErrorCode[error],
+      text: `${error}, caused by an injected fault`,
+      part: this.#part,
+    }
   }
 
   /** Waits for `ms` milliseconds. The wait ends early if the fault is removed or the connection closes. */

@@ -258,15 +258,17 @@ test('a fault that could never apply is refused', async () => {
   const { broker } = await start()
   expect(() => broker.faults.error('Vote', 'INVALID_REQUEST')).toThrow('Loggerhead does not support Vote')
   expect(() => broker.faults.delay('Heartbeat', 5, { topic: 'orders' })).toThrow(
-    'Heartbeat has no errors for single topics',
+    'Heartbeat does not return errors for individual topics',
   )
   expect(() => broker.faults.error('CreateTopics', 'POLICY_VIOLATION', { partition: 0 })).toThrow(
-    'CreateTopics has no errors for single partitions',
+    'CreateTopics does not return errors for individual partitions',
   )
   // @ts-expect-error: not an API of Kafka
   expect(() => broker.faults.disconnect('Send')).toThrow('Loggerhead does not support Send')
   // @ts-expect-error: not an error of Kafka
-  expect(() => broker.faults.error('Produce', 'OUT_OF_COFFEE')).toThrow('Kafka has no error OUT_OF_COFFEE')
+  expect(() => broker.faults.error('Produce', 'OUT_OF_COFFEE')).toThrow(
+    'Kafka has no error named OUT_OF_COFFEE',
+  )
   expect(() => broker.faults.error('Produce', 'NOT_LEADER_FOR_PARTITION' as never)).toThrow(
     'did you mean NOT_LEADER_OR_FOLLOWER',
   )

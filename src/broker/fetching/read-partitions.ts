@@ -321,12 +321,12 @@ function warnOutOfRange(wanted: FetchSessionPartition, { broker, session }: Fetc
   if (deleted > 0)
     warn(
       { event: 'fetch-below-start' },
-      `${deleted} offsets of ${log.folder} were deleted before a consumer at ${client} had read them. Raise retention.ms if it needs them`,
+      `${deleted} offsets of ${log.folder} were deleted before a consumer at ${client} read them. Increase retention.ms if it needs them`,
     )
   else if (offset > log.endOffset)
     warn(
       { event: 'fetch-beyond-end' },
-      `a consumer is at offset ${offset} of ${log.folder}, which ends at ${log.endOffset}. If the topic was restored or created again, its consumers may skip new records: move them back with loggerhead group seek`,
+      `a consumer is at offset ${offset} of ${log.folder}, which ends at ${log.endOffset}. If the topic was restored or recreated, its consumers may skip new records: rewind them with loggerhead group seek`,
     )
 }
 

@@ -199,7 +199,7 @@ test(
       expect(failed.errors).toEqual([ErrorCode.KAFKA_STORAGE_ERROR])
       expect(failed.tookMs, 'or the client would ask in a busy loop').toBeGreaterThanOrEqual(500)
       expect((await fetch(fixture, [2])).values).toEqual([['c']])
-      expect(fixture.problemOf()).toContain('cannot be read from the bucket')
+      expect(fixture.problemOf()).toContain('cannot read records from the bucket')
       fixture.bucket.objects.set(name, bytes)
       await fixture.cluster.pause(1_000)
       expect(await fixture.consume('orders')).toEqual(['b', 'c'])

@@ -37,7 +37,10 @@ export function requireHeartbeatRights(
     throw new KafkaError('UNSUPPORTED_VERSION', `Add ${protocol} to group.coordinator.rebalance.protocols.`)
   for (const topic of hasRules(broker) ? topics : []) {
     if (!isGrantedOnTopic(context, AclOperation.DESCRIBE, topic))
-      throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `The client may not describe the topic ${topic}.`)
+      throw new KafkaError(
+        'TOPIC_AUTHORIZATION_FAILED',
+        `The client is not authorized to describe topic ${topic}.`,
+      )
   }
 }
 
@@ -68,7 +71,7 @@ export function heartbeatErrorOf(
     }
     // One client that tries again and again must not hide the others. The number of causes is bounded.
     const cause = `member refused ${fields.error} ${broker.groups.coordinatorPartition(groupId)}`
-    broker.logger.limited(cause, fields, `a member is refused: ${refusal.errorMessage}`)
+    broker.logger.limited(cause, fields, `rejected a group member: ${refusal.errorMessage}`)
   }
   // Other clients join again after both errors. Version 2.12 of this one goes on reading after the first.
   const isLost = refusal.errorCode === ErrorCode.UNKNOWN_MEMBER_ID && memberEpoch > 0
@@ -105,7 +108,7 @@ export async function createInternalTopics(
   topics: readonly StreamsInternalTopic[],
 ) {
   const refused = topics.find(({ name }) => !mayCreateTopic(context, name))
-  if (refused) return `The client may not create the topic ${refused.name}.`
+  if (refused) return `The client is not authorized to create topic ${refused.name}.`
   for (const { name, partitions, replicationFactor, topicConfigs } of topics) {
     const configs = topicConfigs.map(({ key, value }) => ({ name: key, value }))
     try {
@@ -116,7 +119,7 @@ export async function createInternalTopics(
         configs,
       })
     } catch (error) {
-      return `The topic ${name} cannot be created: ${(error as Error).message}`
+      return `Cannot create topic ${name}: ${(error as Error).message}`
     }
   }
   return undefined
@@ -138,7 +141,7 @@ export function describedFor<Group extends { errorCode: number; groupId: string 
     hasRules(context.broker) &&
     !hidden.topics().every(name => isAllowedOnTopic(context, AclOperation.DESCRIBE, name))
   ) {
-    const errorMessage = 'The group uses topics that the client may not describe.'
+    const errorMessage = 'The group uses topics that the client is not authorized to describe.'
     return { ...hidden.blank, groupId, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }
   }
   return includeAuthorizedOperations

@@ -153,7 +153,9 @@ test('the internal topics of a streams group are created with the rights of its 
     await allow(cluster, 'ANONYMOUS', AclOperation.DESCRIBE, ResourceType.TOPIC, 'log')
     await allow(cluster, 'ANONYMOUS', AclOperation.ALTER, ResourceType.CLUSTER, 'kafka-cluster')
     await thread(cluster)
-    expect((await thread(cluster)).status![0]!.statusDetail).toContain('may not create the topic log')
+    expect((await thread(cluster)).status![0]!.statusDetail).toContain(
+      'is not authorized to create topic log',
+    )
     await allow(cluster, 'ANONYMOUS', AclOperation.CREATE, ResourceType.TOPIC, 'log')
     await cluster.pause(1_000)
     await thread(cluster)

@@ -143,7 +143,7 @@ export class StateEngines {
   }
 
   async close(): Promise<void> {
-    this.#owners.reject(new Error('the broker stops before it knows its partitions'))
+    this.#owners.reject(new Error('the broker is shutting down before its partitions were loaded'))
     await Promise.all(Array.from(this.#engines.values(), engine => engine.close()))
   }
 

@@ -21,7 +21,7 @@ import { requireClusterRight } from '../requests/access.ts'
 import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 const noSuchPartition = (topic: string, index: number) =>
-  new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${index} of topic ${topic}.`)
+  new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `Partition ${index} of topic ${topic} does not exist.`)
 
 export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
   versions: [0, 0],

@@ -56,7 +56,7 @@ async function extend(
 ): Promise<CreatePartitionsTopicResult> {
   try {
     if (name === SCHEMAS_TOPIC || context.broker.internalTopics.find(name)?.create) {
-      throw new KafkaError('INVALID_PARTITIONS', `the partitions of ${name} cannot change`)
+      throw new KafkaError('INVALID_PARTITIONS', `the partition count of ${name} cannot be changed`)
     }
     const assignments = assigned?.map(({ brokerIds }) => brokerIds) ?? null
     const { cluster } = context.broker

@@ -98,8 +98,8 @@ async function deleteOne(
   try {
     const topic = name === null ? cluster.metadata.findTopicById(topicId) : cluster.metadata.findTopic(name)
     if (!topic) {
-      if (name === null) throw new KafkaError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}`)
-      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${name}'`)
+      if (name === null) throw new KafkaError('UNKNOWN_TOPIC_ID', `no topic has the id ${topicId}`)
+      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic '${name}' does not exist`)
     }
     if (!session.isInternal) broker.internalTopics.requireDeletable(topic, isConfirmed)
     charge(topic.partitions.length)

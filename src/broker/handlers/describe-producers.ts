@@ -32,7 +32,7 @@ function describe(topic: string, partitionIndex: number, { broker }: HandlerCont
     const fault = validateTopicName(topic)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
     if (!broker.cluster.metadata.findTopic(topic)) {
-      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${topic}'`)
+      throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic '${topic}' does not exist`)
     }
     const partition = broker.cluster.partitions.require(topic, partitionIndex)
     partition.requireLeader(-1)

@@ -70,7 +70,7 @@ function unknown({ topics }: Request) {
       partitions: partitions.map(({ partitionIndex }) => ({
         partitionIndex,
         errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-        errorMessage: 'The only quorum is that of __cluster_metadata partition 0.',
+        errorMessage: 'Only partition 0 of __cluster_metadata has a quorum to describe.',
         ...nobody,
       })),
     })),

@@ -105,10 +105,10 @@ function findElection(cluster: Cluster, topic: string, index: number, type: numb
   const preferred = nodesOf(partition)[0]!
   if (type !== PREFERRED) {
     if (leaderId < 0) return [image, index]
-    return new KafkaError('ELECTION_NOT_NEEDED', `${topic}-${index} has a leader`)
+    return new KafkaError('ELECTION_NOT_NEEDED', `${topic}-${index} already has a leader`)
   }
   if (leaderId === preferred)
-    return new KafkaError('ELECTION_NOT_NEEDED', `${topic}-${index} has its preferred leader`)
+    return new KafkaError('ELECTION_NOT_NEEDED', `${topic}-${index} already has its preferred leader`)
   if (inSync.includes(preferred)) return [image, index]
   const text = `the replica of ${topic}-${index} on broker ${preferred} is not in sync`
   return new KafkaError('PREFERRED_LEADER_NOT_AVAILABLE', text)
@@ -120,7 +120,7 @@ function resultOf(election: Election | KafkaError, type: number, broker: BrokerC
   const preferred = nodesOf(image.partitions[index]!)[0]
   const { leaderId } = broker.cluster.leadershipOf(image, index)
   if (type !== PREFERRED ? leaderId >= 0 : leaderId === preferred) return NO_ERROR
-  const elected = type === PREFERRED ? `broker ${preferred}` : 'the best copy'
-  const text = `${elected} has not taken over ${image.name}-${index} in time`
+  const elected = type === PREFERRED ? `broker ${preferred}` : 'the most up-to-date replica'
+  const text = `${elected} did not become the leader of ${image.name}-${index} in time`
   return wireErrorOf(new KafkaError('REQUEST_TIMED_OUT', text), broker)
 }

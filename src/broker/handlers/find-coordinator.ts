@@ -64,7 +64,10 @@ async function requireTopic(key: string, keyType: number, context: HandlerContex
     return internalTopics.require(shareStateTopic)
   }
   if (keyType !== GROUP)
-    throw new KafkaError('INVALID_REQUEST', `this version has no coordinators of type ${keyType}`)
+    throw new KafkaError(
+      'INVALID_REQUEST',
+      `this request version does not support coordinator type ${keyType}`,
+    )
   requireGroupRight(context, AclOperation.DESCRIBE, key)
   return internalTopics.require(offsetsTopic)
 }

@@ -76,7 +76,7 @@ async function answer(
   try {
     requireIsolationLevel(isolation)
     if (repeated.has(placeOf(topic, partitionIndex)))
-      throw new KafkaError('INVALID_REQUEST', 'the request names a partition twice')
+      throw new KafkaError('INVALID_REQUEST', 'the request lists a partition twice')
     requireKnownTime(timestamp, version)
     const partition = broker.cluster.partitions.require(topic, partitionIndex)
     partition.requireLeader(query.currentLeaderEpoch, 'OFFSET_NOT_AVAILABLE')
@@ -89,7 +89,7 @@ async function answer(
     if (!partition.tier) return { partitionIndex, errorCode: 0, ...own, ...(await lookup) }
     const limitMs =
       timeoutMs > 0 ? timeoutMs : broker.settings.value('remote.list.offsets.request.timeout.ms')
-    const late = () => new KafkaError('REQUEST_TIMED_OUT', `the search took more than ${limitMs} ms`)
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', `the offset lookup took more than ${limitMs} ms`)
     const found = await withTimeout(broker.clock, limitMs, lookup, late, 'list-offsets')
     return { partitionIndex, errorCode: 0, ...own, ...found }
   } catch (error) {

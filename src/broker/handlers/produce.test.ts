@@ -152,7 +152,7 @@ test('names the invalid records of a batch from version 8 on, so that clients ca
   const batch = buildBatch([{ key: 'a' }, { value: 'b' }, { key: 'c' }, { value: 'd' }])
   const errors = async (version: number) =>
     (await produce(client, 'latest', Buffer.from(batch), { version })).recordErrors
-  const batchIndexErrorMessage = 'a compacted topic needs a key for each record'
+  const batchIndexErrorMessage = 'a compacted topic requires a key on every record'
   expect(await errors(8)).toEqual([1, 3].map(batchIndex => ({ batchIndex, batchIndexErrorMessage })))
   expect(await errors(7)).toEqual([])
 })

@@ -370,7 +370,7 @@ function requireAcceptable(
 ): Buffer {
   if (acks < -1 || acks > 1) throw new KafkaError('INVALID_REQUIRED_ACKS')
   if (records === null || records.length === 0) {
-    throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
+    throw new KafkaError('INVALID_RECORD', 'a request must contain exactly one record batch per partition')
   }
   partition.requireOpenToClients() // before a transaction takes in the partition
   requireCodecOf(context.version, records)
@@ -406,7 +406,7 @@ function warnIfOld(
   const ageMs = now - timestampMs
   if (timestampMs < 0 || ageMs < OLD_MS_MIN || ageMs < retentionMs / 2) return
   const fields = { event: 'old-timestamps', topic, ageMs, client: context.session.clientHost }
-  const text = `${fields.client} sends records to ${topic} that have used up over half of retention.ms=${retentionMs} already. Correct their timestamps, raise retention.ms, or set message.timestamp.type=LogAppendTime`
+  const text = `${fields.client} is sending records to ${topic} that are already older than half of retention.ms=${retentionMs}. Correct their timestamps, increase retention.ms, or set message.timestamp.type=LogAppendTime`
   context.broker.logger.limited(fields.event, fields, text)
 }
 

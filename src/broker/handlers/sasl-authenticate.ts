@@ -8,7 +8,7 @@ export const saslAuthenticate = handler(SaslAuthenticate, {
   kind: 'dialog',
   handle({ authBytes }, { session: { login } }) {
     if (login) return login.authenticate(authBytes)
-    const errorMessage = 'This listener has no logins'
+    const errorMessage = 'SASL is not enabled on this listener'
     return { errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage, authBytes: Buffer.alloc(0) }
   },
 })

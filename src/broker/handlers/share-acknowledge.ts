@@ -18,7 +18,7 @@ export const shareAcknowledge = handler(ShareAcknowledge, {
     try {
       const sender = requireShareRequester(request, context)
       if (epoch === OPEN_EPOCH)
-        throw new KafkaError('INVALID_SHARE_SESSION_EPOCH', 'Only ShareFetch opens a session.')
+        throw new KafkaError('INVALID_SHARE_SESSION_EPOCH', 'Only ShareFetch can open a session.')
       const session = sessions.resume(sender.groupId, sender.memberId, epoch, context.session)
       const acknowledged = await acknowledge(request, sender, context)
       if (epoch === CLOSE_EPOCH) await sessions.close(session)

@@ -113,7 +113,7 @@ function sessionOf(
   )
   requireValidRequest(
     epoch !== OPEN_EPOCH || !hasAcknowledgements(request),
-    'A new session has nothing to acknowledge.',
+    'A request that opens a session cannot contain acknowledgements.',
   )
   const named = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
   requireFewPartitions(named, config)

@@ -33,7 +33,7 @@ const entriesByBroker = new WeakMap<BrokerContext, Map<string, Entry>>()
 /** Returns the faults by their ids. One that is used up stays until its time ends, to show its hits. */
 function entriesOf({ context, allowsFaults }: ViewContext): Map<string, Entry> {
   if (!allowsFaults)
-    throw new KafkaError('POLICY_VIOLATION', `Broker ${context.cluster.nodeId} does not run with --dev.`)
+    throw new KafkaError('POLICY_VIOLATION', `Broker ${context.cluster.nodeId} is not running with --dev.`)
   const entries = ensureEntry(entriesByBroker, context, () => new Map())
   for (const [id, { endsAt }] of entries) if (endsAt <= context.clock.wall()) entries.delete(id)
   return entries
@@ -59,7 +59,10 @@ export function addFault(parts: ViewContext, input: { id: string; spec: FaultSpe
   const { id, spec, lifetimeMs } = input
   const entries = entriesOf(parts)
   if (entries.size >= FAULTS_MAX)
-    throw new KafkaError('POLICY_VIOLATION', `a broker has at most ${FAULTS_MAX} faults: remove one first`)
+    throw new KafkaError(
+      'POLICY_VIOLATION',
+      `a broker can have at most ${FAULTS_MAX} faults: remove one first`,
+    )
   try {
     const options = { ...spec.options, lifetimeMs, sparesConsole: true }
     const fault = injectorOf(parts.context).add(spec.api, spec.effect, options)

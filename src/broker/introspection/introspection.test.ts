@@ -42,6 +42,9 @@ test('a view that refuses, is too large or is unknown has a reason in place of i
     ping.mockRejectedValueOnce(new KafkaError('INVALID_REQUEST', 'not now'))
     expect(await ask()).toEqual({ nodeId: 2, silence: 'failed', message: 'not now' })
     ping.mockReturnValueOnce('x'.repeat(1 << 20) as never)
-    expect(await ask()).toMatchObject({ silence: 'failed', message: 'Broker 2 has a bug: see its log.' })
+    expect(await ask()).toMatchObject({
+      silence: 'failed',
+      message: 'Broker 2 failed because of a bug: see its log.',
+    })
     expect(await ask('constructor')).toMatchObject({ silence: 'level' })
   }))

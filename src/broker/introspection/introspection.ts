@@ -87,7 +87,7 @@ export class Introspection {
   ): Promise<BrokerResult<ViewOutput<Name>>> {
     const { peers, quorum, nodeId: ownId } = this.#parts.context.cluster
     const down = { nodeId, silence: 'down', message: `Broker ${nodeId} cannot be reached.` } as const
-    const late = { nodeId, silence: 'timeout', message: `Broker ${nodeId} does not answer.` } as const
+    const late = { nodeId, silence: 'timeout', message: `Broker ${nodeId} is not responding.` } as const
     if (nodeId !== ownId && !quorum?.isAlive(nodeId)) return down
     const suspect = this.#suspects.get(nodeId)
     if (suspect) {
@@ -136,19 +136,19 @@ export class Introspection {
     const broker = `Broker ${cluster.nodeId}`
     this.#views ??= (await import('./views.ts')).VIEWS
     if (!Object.hasOwn(this.#views, view))
-      throw new KafkaError('UNSUPPORTED_VERSION', `${broker} has an older version, which cannot show this.`)
+      throw new KafkaError('UNSUPPORTED_VERSION', `${broker} runs an older version, which cannot show this.`)
     try {
       const look: IntrospectionView = this.#views[view]
       const answer = Buffer.from(JSON.stringify({ value: await look(this.#parts, input as never) }))
       if (answer.length <= ANSWER_BYTES_MAX) return answer
       throw new Error(
-        `the view ${view} has ${answer.length} bytes, and at most ${ANSWER_BYTES_MAX} are allowed`,
+        `the view ${view} is ${answer.length} bytes, which exceeds the limit of ${ANSWER_BYTES_MAX}`,
       )
     } catch (error) {
       // With its own code, a timeout inside a view would make this broker look frozen.
       if (error instanceof KafkaError) throw new KafkaError('UNKNOWN_SERVER_ERROR', error.message)
-      logBug(logger, 'a view of the console', error)
-      throw new KafkaError('UNKNOWN_SERVER_ERROR', `${broker} has a bug: see its log.`)
+      logBug(logger, 'a console view', error)
+      throw new KafkaError('UNKNOWN_SERVER_ERROR', `${broker} failed because of a bug: see its log.`)
     }
   }
 }

@@ -19,7 +19,7 @@ test('a working broker meets all conditions', () => {
 })
 
 test.each<[string, Partial<HealthParts>, string]>([
-  ['listeners', { server: { isListening: false } }, 'no connections are accepted'],
+  ['listeners', { server: { isListening: false } }, 'not accepting connections'],
   [
     'log directories',
     { directories: [whole.directories[0]!, { root: '/b', isOffline: true }] },
@@ -38,7 +38,7 @@ test('a node of a cluster needs a controller and its registration', () => {
     {
       name: 'controller',
       ok: false,
-      reason: 'none is known: a majority of the nodes must reach each other',
+      reason: 'no controller is known: a majority of the nodes must be able to reach each other',
     },
     { name: 'registration', ok: false, reason: 'this node is not registered in the cluster yet' },
   ])

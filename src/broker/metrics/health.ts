@@ -72,7 +72,7 @@ function warningsOf(parts: HealthSources): [name: string, reason: string | undef
   const { cluster, directories, space, agreement, time, store } = parts.context
   const damaged = namesOfLogs(directories, log => !log.damagedSegments.isEmpty)
   return [
-    ['segments', damaged && `damaged and not repaired yet: ${damaged}`],
+    ['segments', damaged && `corrupt and not repaired yet: ${damaged}`],
     ['journal', directories.find(({ problem }) => problem)?.problem],
     ['records', findLosses(cluster.partitions)],
     ['cluster id', cluster.quorum?.twins.problem],
@@ -96,12 +96,12 @@ function findDamagedCopies({ directories, space }: BrokerContext): string | unde
     space.find(root)?.isAlerting || space.refusalOf(root) ? brokenPaths : [],
   )
   if (paths.length === 0) return undefined
-  return `damaged copies take room that their new replicas may need. Add disk space, or move partitions to other brokers. A copy may have records that are damaged elsewhere, so keep it on another disk if you take it away: ${paths.slice(0, NAMES_MAX).join(', ')}`
+  return `corrupt copies take up space that their new replicas may need. Add disk space, or move partitions to other brokers. A copy may contain records that are corrupt elsewhere, so move it to another disk rather than deleting it: ${paths.slice(0, NAMES_MAX).join(', ')}`
 }
 
 function findSlowness({ root, journal: { syncMs } }: LogDirectory): string | undefined {
   const isSlow = isWorse({ isFull: false, syncMs }, HEALTHY_DISK)
-  return isSlow ? `${root} takes about ${Math.round(syncMs)} ms for a write` : undefined
+  return isSlow ? `${root} takes about ${Math.round(syncMs)} ms per write` : undefined
 }
 
 function findUnsynced({ disk, context }: HealthSources): string | undefined {
@@ -112,7 +112,8 @@ function findUnsynced({ disk, context }: HealthSources): string | undefined {
       : namesOfLogs(context.directories, log => log.settings.syncEveryRecords > 1)
   return (
     logs &&
-    `a power failure loses acknowledged records of ${logs}, because of development mode or flush.messages`
+    `acknowledged records of ${logs} can be lost on power loss, because of development mode or ` +
+      'flush.messages'
   )
 }
 
@@ -133,7 +134,7 @@ export function healthChecksOf({
 }: HealthParts): readonly HealthCheck[] {
   const offline = directories.filter(({ isOffline }) => isOffline).map(({ root }) => root)
   return [
-    check('listeners', server?.isListening ?? true, 'no connections are accepted'),
+    check('listeners', server?.isListening ?? true, 'not accepting connections'),
     check('log directories', offline.length === 0, `offline: ${offline.join(', ')}`),
     check('group coordinator', !groups.runtime.isLoading, 'groups are being loaded'),
     ...(clusterHealth ? clusterChecks(clusterHealth) : []),
@@ -163,7 +164,11 @@ function clusterChecks({
 }: KnownClusterHealth): HealthCheck[] {
   const name = 'partition leaders'
   return [
-    check('controller', hasController, 'none is known: a majority of the nodes must reach each other'),
+    check(
+      'controller',
+      hasController,
+      'no controller is known: a majority of the nodes must be able to reach each other',
+    ),
     check('registration', isRegistered, 'this node is not registered in the cluster yet'),
     check('replicas', waitsFor === undefined, waitsFor ?? ''),
     leaderless === 0

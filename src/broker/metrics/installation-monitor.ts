@@ -25,7 +25,7 @@ export class InstallationMonitor {
     this.#task = tasks.start('installation-check', { everyMs: CHECK_EVERY_MS }, async () => {
       const change = await findInstallationChange()
       const problem =
-        change && `${change}. The broker still runs version ${LOGGERHEAD_VERSION}, and needs a restart`
+        change && `${change}. The broker is still running version ${LOGGERHEAD_VERSION} and must be restarted`
       if (problem && problem !== this.problem)
         logger.warn({ event: 'restart-required', version: LOGGERHEAD_VERSION }, problem)
       this.problem = problem

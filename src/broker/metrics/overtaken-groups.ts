@@ -56,12 +56,11 @@ export class OvertakenGroups {
             ? this.#shared(coordinator, group.id)
             : this.#committed(coordinator, group.id)
         const loss = await this.#findLoss(positions).catch(() => undefined) // the coordinator may have moved
-        if (loss)
-          found.push(`${loss} were deleted before the group ${JSON.stringify(group.id)} had read them`)
+        if (loss) found.push(`${loss} were deleted before group ${JSON.stringify(group.id)} read them`)
         await this.#parts.backgroundWork.pause()
       }
     this.#starts.clear()
-    const remedy = 'Raise retention.ms. This warning ends when the group goes on, or is deleted'
+    const remedy = 'Increase retention.ms. This warning clears when the group resumes consuming or is deleted'
     this.problem = found.length > 0 ? `${found.join('; ')}. ${remedy}` : undefined
   }
 

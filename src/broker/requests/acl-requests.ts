@@ -50,7 +50,7 @@ export async function changeAcls<Result>(
   const [added, removed] = [textsOf(false), textsOf(true)]
   if (changes.length === 0) return result
   const { user, clientHost: client } = session
-  const text = `${user} added ${added.length} and removed ${removed.length} access rules`
+  const text = `${user} added ${added.length} and removed ${removed.length} ACLs`
   broker.logger.info({ event: 'access-changed', user, client, added, removed }, text)
   return result
 }

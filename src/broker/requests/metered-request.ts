@@ -84,7 +84,7 @@ export class MeteredRequest implements BudgetLimits {
     if (sliceMs < SLICE_MS) return undefined
     this.#spentMs += Math.min(sliceMs, COUNTED_SLICE_MS_MAX)
     if (this.#work.isQuery && (this.#spentMs > QUERY_MS_MAX || session.isClosed)) {
-      const message = `The request needs more than ${QUERY_MS_MAX} ms. Ask for less in one request.`
+      const message = `The request takes more than ${QUERY_MS_MAX} ms to process. Ask for less in each request.`
       this.#failure ??= new KafkaError('INVALID_REQUEST', message)
       throw this.#failure
     }
@@ -97,7 +97,7 @@ export class MeteredRequest implements BudgetLimits {
     const { responseBytesMax } = this.#resources
     const limit = 'loggerhead.responses.memory.bytes'
     if (bytes > responseBytesMax) {
-      const message = `The response needs more than ${responseBytesMax} bytes. Ask for less, or raise ${limit}.`
+      const message = `The response would exceed ${responseBytesMax} bytes. Ask for less, or increase ${limit}.`
       this.#failure ??= new LimitError(limit, 'INVALID_REQUEST', message)
     } else if (!this.#tryTake(bytes)) this.#failure ??= NO_ROOM
     if (this.#failure) throw this.#failure

@@ -51,7 +51,7 @@ export function wireErrorOf(error: unknown, { logger, limitHits }: ErrorRecipien
   if (error instanceof CorruptionError) {
     const { file, position } = error
     logger.limited(`damage ${file}`, { event: 'damage', file, position }, error.message)
-    return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'the log is damaged at this position' }
+    return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'the log is corrupt at this position' }
   }
   if (isSystemError(error)) {
     reportDisk(error, logger)
@@ -59,7 +59,7 @@ export function wireErrorOf(error: unknown, { logger, limitHits }: ErrorRecipien
   }
   const stack = isError(error) ? error.stack : String(error)
   const fields = { event: 'unknown-error', stack }
-  logger.limited(`unknown ${stack}`, fields, 'a request failed because of a defect in the broker', 'error')
+  logger.limited(`unknown ${stack}`, fields, 'a request failed because of a bug in the broker', 'error')
   return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null }
 }
 

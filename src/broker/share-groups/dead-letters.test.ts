@@ -65,7 +65,7 @@ test('keeps a record until its topic has the prefix, exists and consents, and sa
     await fixture.createTopic('secrets', [[1]], CONSENT)
     await fixture.produce(1)
     await rejectAll(fixture, 0)
-    expect(await remedy()).toContain('the name secrets must begin with dlq.')
+    expect(await remedy()).toContain('the name secrets must start with dlq.')
     await fixture.configure(group)
     expect(await remedy()).toContain('create the topic dlq.jobs')
     await fixture.createTopic('dlq.jobs', [[1]])
@@ -95,7 +95,7 @@ test('a letter that is too large waits, and does not keep the others back', () =
     await fixture.produce([500, 2_000, 500, 500].map(bytes => ({ value: Buffer.alloc(bytes) })))
     await rejectAll(fixture, 3)
     expect(await lettersIn(fixture)).toEqual([0, 2, 3])
-    const [, needed] = /offset 1 needs max.message.bytes=(\d+)/.exec(fixture.warnings.join())!
+    const [, needed] = /offset 1 requires max.message.bytes=(\d+)/.exec(fixture.warnings.join())!
     await fixture.configure({ 'max.message.bytes': needed! }, ConfigResourceCode.TOPIC, 'dlq.jobs')
     expect(await lettersIn(fixture)).toEqual([0, 2, 3, 1])
   }))
@@ -134,7 +134,7 @@ test('a letter without a key waits if its topic is compacted, and does not keep 
     await fixture.produce([{ value: 'job' }, { key: 'k', value: 'job' }])
     await rejectAll(fixture, 1)
     expect(await lettersIn(fixture)).toEqual([1])
-    expect(fixture.warnings.join()).toContain('offset 0 needs a key, or cleanup.policy=delete in dlq.jobs')
+    expect(fixture.warnings.join()).toContain('offset 0 requires a key, or cleanup.policy=delete in dlq.jobs')
   }))
 
 test('stops trying when the state of its group is gone, also without a notice', () =>
@@ -218,9 +218,9 @@ test('letters wait until their user may read the source and create the topic, wh
     await fixture.configure({ 'share.delivery.count.limit': 3 })
     await fixture.produce(1)
     await rejectAll(fixture, 0)
-    expect(await remedy()).toMatch('ann lacks READ on the topic jobs')
+    expect(await remedy()).toMatch('ann lacks READ permission on topic jobs')
     await allowAnn(fixture, 'READ TOPIC jobs')
-    expect(await remedy()).toMatch('ann lacks CREATE on the topic dlq.jobs')
+    expect(await remedy()).toMatch('ann lacks CREATE permission on topic dlq.jobs')
     await allowAnn(fixture, 'CREATE TOPIC dlq.jobs')
     expect(await lettersIn(fixture)).toEqual([0])
   }))

@@ -150,7 +150,9 @@ export class DeadLetters {
     }
     await this.#send(source, batch, copies)
     for (const [offset, shape] of refused)
-      refuse(`the letter for offset ${offset} needs ${findMissingSetting(shape, rules)} in ${topic.name}`)
+      refuse(
+        `the dead letter for offset ${offset} requires ${findMissingSetting(shape, rules)} in ${topic.name}`,
+      )
   }
 
   #rulesOf({ name }: TopicImage): TopicRules {
@@ -175,11 +177,11 @@ export class DeadLetters {
     const asking = accessContextOf(this.#options, runAs)
     const fail = (problem: string) =>
       refuse(
-        `the user ${runAs.user} ${problem}: grant that right, or set ${DEAD_LETTER_TOPIC} as another user`,
+        `user ${runAs.user} ${problem}: grant that permission, or set ${DEAD_LETTER_TOPIC} as another user`,
       )
     if (this.#options.users.hasEnded(runAs))
       refuse(
-        `the user ${runAs.user} was deleted or revoked: set ${DEAD_LETTER_TOPIC} again to use your own rights`,
+        `user ${runAs.user} was deleted or revoked: set ${DEAD_LETTER_TOPIC} again to use your own permissions`,
       )
     const rights = [
       [copies ? 'READ' : 'DESCRIBE', partition.topic],
@@ -187,16 +189,16 @@ export class DeadLetters {
     ] as const
     for (const [operation, topic] of rights)
       if (!isGrantedOnTopic(asking, AclOperation[operation], topic))
-        fail(`lacks ${operation} on the topic ${topic}`)
+        fail(`lacks ${operation} permission on topic ${topic}`)
     if (!metadata.findTopic(deadLetterTopic) && !mayCreateTopic(asking, deadLetterTopic))
-      fail(`lacks CREATE on the topic ${deadLetterTopic}`)
+      fail(`lacks CREATE permission on topic ${deadLetterTopic}`)
   }
 
   async #requireTopic(source: DeadLetterSource, copies: boolean): Promise<TopicImage> {
     const { deadLetterTopic: name, runAs } = source.settings
     const { cluster, settings, topicCreation } = this.#options
     const prefix = settings.value(PREFIX) ?? ''
-    if (!name.startsWith(prefix)) refuse(`the name ${name} must begin with ${prefix}, which is ${PREFIX}`)
+    if (!name.startsWith(prefix)) refuse(`the name ${name} must start with ${prefix}, the value of ${PREFIX}`)
     const present = cluster.metadata.findTopic(name)
     if (!present && !settings.value(AUTO_CREATE)) refuse(`create the topic ${name} with ${CONSENT}=true`)
     this.#requireRights(source, copies)

@@ -170,7 +170,7 @@ test('goes on after deleted records, and still takes the acknowledgements of tho
     await fixture.cluster.pause(1_000)
     const lines = ['1', '3-7'].map(
       offsets =>
-        `jobs-0 of the share group g gives up the records at ${offsets}: they were deleted before it finished them`,
+        `jobs-0 of share group g gave up on the records at ${offsets}: they were deleted before the group finished processing them`,
     )
     expect(fixture.warnings).toEqual(lines)
     expect(fixture.leader.health()).toContainEqual({ name: 'queues', ok: true, reason: lines[1] })
@@ -264,9 +264,9 @@ test('logs each record that is rejected, or whose last delivery is released, exp
       await a.fetch()
       a.connection.close()
       await fixture.cluster.pause(100)
-      expect(fixture.warnings.map(line => line.split('gives up the records at ')[1])).toEqual([
-        '0: a member has rejected them',
-        ...[1, 2, 3].map(offset => `${offset}: their last delivery has failed`),
+      expect(fixture.warnings.map(line => line.split('gave up on the records at ')[1])).toEqual([
+        '0: a member rejected them',
+        ...[1, 2, 3].map(offset => `${offset}: their last delivery attempt failed`),
       ])
     },
   ))

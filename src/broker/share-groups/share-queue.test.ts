@@ -210,7 +210,7 @@ describe('on one broker', () => {
       const begun = clock.mono()
       expect(await a.fetch(1, 3_000)).toBe('UNKNOWN_TOPIC_OR_PARTITION')
       expect(clock.mono() - begun, 'clients ask again at once').toBeGreaterThanOrEqual(3_000)
-      expect(fixture.warnings.join()).toContain('`loggerhead group seek --topics` set the offsets')
+      expect(fixture.warnings.join()).toContain('set the offsets with `loggerhead group seek --topics`')
       await fixture.heartbeat('a', -1)
       await seek(fixture, 1)
       expect(await a.fetch()).toBe('1')

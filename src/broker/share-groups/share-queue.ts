@@ -60,9 +60,12 @@ const COUNTED_MAX = 30_000
 const STALL_RETRY_MS = 100
 const BUCKET_WAIT_MS = 500
 const CAUSES = {
-  reject: { event: 'share-records-given-up', why: 'a member has rejected them' },
-  exhausted: { event: 'share-records-given-up', why: 'their last delivery has failed' },
-  deleted: { event: 'share-records-skipped', why: 'they were deleted before it finished them' },
+  reject: { event: 'share-records-given-up', why: 'a member rejected them' },
+  exhausted: { event: 'share-records-given-up', why: 'their last delivery attempt failed' },
+  deleted: {
+    event: 'share-records-skipped',
+    why: 'they were deleted before the group finished processing them',
+  },
 } as const
 
 export class ShareQueue implements DeadlineEntry, DeadLetterSource {
@@ -284,10 +287,11 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
           const why = isResetByDefault
             ? 'share.auto.offset.reset is not set'
             : 'it has no position after a restore'
-          const remedy = 'To deliver them, stop its members, and run `loggerhead group seek --to start`'
+          const remedy =
+            "To deliver them, stop the group's members and run `loggerhead group seek --to start`"
           this.#warn(
             { event: 'share-backlog-skipped' },
-            `skips the records below ${startOffset}, because ${why}. ${remedy}`,
+            `skipped the records before offset ${startOffset}, because ${why}. ${remedy}`,
           )
         }
       }
@@ -355,7 +359,7 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
     if (this.error) return
     this.#warn(
       { event: 'share-state-stalled' },
-      `delivers nothing at the moment: ${(error as Error).message}`,
+      `cannot deliver records at the moment: ${(error as Error).message}`,
     )
     await this.#rest(STALL_RETRY_MS)
     this.#endIfUnused()
@@ -376,7 +380,7 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
       } catch (error) {
         if (this.error) return
         this.#haveLettersFailed = true
-        const text = `keeps ${core.ranges.sizes.archiving} records whose dead letters cannot be written`
+        const text = `is holding ${core.ranges.sizes.archiving} records whose dead letters cannot be written`
         this.#warn({ event: 'dead-letter-failed' }, `${text}: ${(error as Error).message}`)
         await this.#rest(backoffMs(retries++, LETTER_BACKOFF))
         await this.verify() // without sessions and writes, nothing else would tell that the group is gone
@@ -404,13 +408,13 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
   #endAfter(refusal: unknown): void {
     const code = errorCodeOf(refusal)
     if (code === ErrorCode.FENCED_LEADER_EPOCH) {
-      this.#warn({ event: 'share-state-fenced' }, `has a later leader than that of epoch ${this.#term}`)
-      this.end(new KafkaError('NOT_LEADER_OR_FOLLOWER', 'The partition has a later leader.'))
+      this.#warn({ event: 'share-state-fenced' }, `has a newer leader than the one in epoch ${this.#term}`)
+      this.end(new KafkaError('NOT_LEADER_OR_FOLLOWER', 'The partition has a newer leader.'))
     } else if (this.core || code === ErrorCode.FENCED_STATE_EPOCH)
       this.end(new KafkaError('INVALID_RECORD_STATE', 'The offsets of the group were altered or deleted.'))
     else {
       const text =
-        'has no state: if the client is a member, stop all members, and let `loggerhead group seek --topics` set the offsets'
+        'has no state: if the client is a member, stop all members and set the offsets with `loggerhead group seek --topics`'
       this.#warn({ event: 'share-state-missing' }, text)
       this.end(new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `The share partition ${text}.`))
     }
@@ -446,12 +450,12 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
   #logGivenUp(cause: ArchivedOffsets['cause'], records: number, offsets: string): void {
     const { topic, index: partition } = this.partition
     const { event, why } = CAUSES[cause]
-    const text = `${this.#name} gives up the records at ${offsets}: ${why}`
+    const text = `${this.#name} gave up on the records at ${offsets}: ${why}`
     this.#world.logger.warn({ event, group: this.groupId, topic, partition, records, offsets }, text)
   }
 
   get #name(): string {
-    return `${this.partition.topic}-${this.partition.index} of the share group ${this.groupId}`
+    return `${this.partition.topic}-${this.partition.index} of share group ${this.groupId}`
   }
 
   #warn({ event }: { event: string }, text: string): void {

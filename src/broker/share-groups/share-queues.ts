@@ -108,7 +108,7 @@ export class ShareQueues {
       throw new LimitError(
         PARTITIONS_MAX,
         'KAFKA_STORAGE_ERROR',
-        `The broker or this user's share is full: ${PARTITIONS_MAX} is ${max}.`,
+        `The broker's limit, or this user's share of it, has been reached: ${PARTITIONS_MAX} is ${max}.`,
       )
     const group =
       this.groups.get(groupId) ?? newGroup(groupId, this.#readSettings(groupId), this.idleCounts.get(groupId))

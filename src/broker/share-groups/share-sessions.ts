@@ -136,7 +136,7 @@ export class ShareSessions {
     if (epoch !== session.nextEpoch)
       throw new KafkaError(
         'INVALID_SHARE_SESSION_EPOCH',
-        `The next epoch is ${session.nextEpoch}, not ${epoch}.`,
+        `Expected epoch ${session.nextEpoch}, not ${epoch}.`,
       )
     session.nextEpoch = epoch === INT32_MAX ? 1 : epoch + 1
     if (session.connection !== connection) this.#bind(session, connection)

@@ -150,7 +150,7 @@ export class ClientTelemetry {
     const { clientInstanceId: id } = request
     if (id === ZERO_UUID || id === RESERVED_UUID) {
       this.counters.refused++
-      throw new KafkaError('INVALID_REQUEST', `${id} is not the id of a client instance`)
+      throw new KafkaError('INVALID_REQUEST', `${id} is not a valid client instance id`)
     }
     const now = this.#options.clock.mono()
     const pusher = { ...client, client_instance_id: id }
@@ -196,7 +196,7 @@ export class ClientTelemetry {
       instance.mayAskAgain = true
       throw new KafkaError(
         'UNKNOWN_SUBSCRIPTION_ID',
-        `client instance ${id} must ask for its new subscription`,
+        `client instance ${id} must request its new subscription`,
       )
     }
     if (
@@ -204,14 +204,17 @@ export class ClientTelemetry {
       !CODECS.some(codec => codec === request.compressionType)
     ) {
       instance.mayAskAgain = true
-      throw new KafkaError('UNSUPPORTED_COMPRESSION_TYPE', `${request.compressionType} is not a compression`)
+      throw new KafkaError(
+        'UNSUPPORTED_COMPRESSION_TYPE',
+        `${request.compressionType} is not a known compression type`,
+      )
     }
     const bytesMax = this.#options.telemetryBytesMax()
     if (request.metrics.length > bytesMax) {
       throw new LimitError(
         'telemetry.max.bytes',
         'TELEMETRY_TOO_LARGE',
-        `a push has at most ${bytesMax} bytes`,
+        `a push is limited to ${bytesMax} bytes`,
       )
     }
   }
@@ -283,7 +286,7 @@ export class ClientTelemetry {
     this.counters.throttled++
     return new KafkaError(
       'THROTTLING_QUOTA_EXCEEDED',
-      `client instance ${id} must wait until its interval is over`,
+      `client instance ${id} must wait until its push interval has elapsed`,
     )
   }
 }

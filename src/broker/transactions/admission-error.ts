@@ -28,7 +28,7 @@ export function admissionError(
   if (!(error instanceof KafkaError)) return error
   const { error: name } = error
   if (TEMPORARY.has(name) || (name === 'CONCURRENT_TRANSACTIONS' && !addsPartition))
-    return new KafkaError(whileAway, `the coordinator of the transaction could not be asked: ${name}`)
+    return new KafkaError(whileAway, `the transaction coordinator is not available: ${name}`)
   if (name === 'PRODUCER_FENCED') return new KafkaError('INVALID_PRODUCER_EPOCH', error.message)
   if (name === 'TRANSACTION_ABORTABLE' && !knowsAbortable)
     return new KafkaError('INVALID_TXN_STATE', 'the partition was not added to the transaction')

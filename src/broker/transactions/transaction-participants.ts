@@ -175,7 +175,7 @@ export class TransactionParticipants {
     }
     const { topic, index } = partition
     const fields = { event: 'hanging-transaction-aborted', topic, partition: index, producerId, offset }
-    const text = `aborted a transaction that no coordinator knows, from offset ${offset} of ${topic}-${index} on. Its producer may have committed it`
+    const text = `aborted a transaction that no coordinator knows about, starting at offset ${offset} of ${topic}-${index}. Its producer may have committed it`
     this.#options.logger.limited('hanging', fields, text)
   }
 

@@ -35,13 +35,13 @@ function play(story: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<voi
 }
 
 test.each<[string, SinkAction, string]>([
-  ['directory', { status: 200, body: '<html>' }, 'does not answer with JSON: "<html>"'],
-  ['directory', { status: 200, body: 'null' }, 'is not the directory of an ACME server'],
-  ['directory', { status: 200, body: `{"a":"${'a'.repeat(100_000)}"}` }, 'does not answer with JSON'],
-  ['directory', { status: 302, headers: { location: 'https://elsewhere' } }, '302: no answer of ACME'],
+  ['directory', { status: 200, body: '<html>' }, 'response is not JSON: "<html>"'],
+  ['directory', { status: 200, body: 'null' }, 'is not an ACME directory URL'],
+  ['directory', { status: 200, body: `{"a":"${'a'.repeat(100_000)}"}` }, 'response is not JSON'],
+  ['directory', { status: 302, headers: { location: 'https://elsewhere' } }, '302: no ACME response'],
   ['directory', { status: 404 }, 'check loggerhead.acme.directory.url'],
-  ['directory', 'trickle', `cannot reach https://${ACME_HOST}: no whole response in 30000 ms`],
-  ['new-account', { status: 201, body: '{}' }, 'lacks the header Location'],
+  ['directory', 'trickle', `cannot reach https://${ACME_HOST}: no complete response within 30000 ms`],
+  ['new-account', { status: 201, body: '{}' }, 'has no Location header'],
   ['new-account', problemOf(403, 'unauthorized', {}, { detail: 'x'.repeat(9_000) }), 'x (unauthorized)'],
 ])('an odd answer at the step %s ends in a short error (%#)', (step, action, message) =>
   play(async ({ answer, register }) => {

@@ -71,7 +71,7 @@ export class AcmeError extends Error {
   readonly retryAfterMs: number | undefined
 
   constructor(status: number, problem: AcmeProblem, retryAfterMs?: number) {
-    super(`the authority answers ${status}: ${describeProblem(problem)}`)
+    super(`the CA responded with ${status}: ${describeProblem(problem)}`)
     this.status = status
     this.problem = problem
     this.kind = kindOf(problem)
@@ -209,7 +209,7 @@ export class AcmeClient {
   #readDirectory(): Promise<Directory> {
     this.#directory ??= this.#send('GET', this.#directoryUrl).then(response => {
       const directory = jsonOf<Directory>(response)
-      if (!directory.newOrder) throw new Error(`${this.#directoryUrl} is not the directory of an ACME server`)
+      if (!directory.newOrder) throw new Error(`${this.#directoryUrl} is not an ACME directory URL`)
       return directory
     })
     return this.#directory
@@ -221,14 +221,14 @@ export class AcmeClient {
     const request = { method, url: new URL(url), headers, body: Buffer.from(body) }
     const response = await this.#http.send(request, REQUEST_MS).catch((error: Error) => {
       const isUnknown = error instanceof TlsError && error.problem === 'unknown-authority'
-      const advice = isUnknown ? ': name the file of its root certificate in loggerhead.acme.ca.file' : ''
+      const advice = isUnknown ? ': set loggerhead.acme.ca.file to its root certificate' : ''
       throw new Error(`cannot reach ${request.url.origin}: ${error.message}${advice}`, { cause: error })
     })
     this.#nonce = response.headers.get('replay-nonce') ?? this.#nonce
     if (response.status < 300) return response
     const isProblem = response.headers.get('content-type')?.includes('json')
     const isMissing = url === this.#directoryUrl && response.status < 500
-    const detail = `no answer of ACME at ${url}${isMissing ? ': check loggerhead.acme.directory.url' : ''}`
+    const detail = `no ACME response at ${url}${isMissing ? ': check loggerhead.acme.directory.url' : ''}`
     const problem = isProblem ? jsonOf<AcmeProblem>(response) : { detail }
     throw new AcmeError(response.status, problem, this.#retryAfterOf(response))
   }
@@ -247,7 +247,7 @@ export async function keyAuthorizationOf({ key }: AcmeAccount, token: string): P
 }
 
 export function describeProblem(problem: AcmeProblem): string {
-  const detail = String(problem.detail ?? 'no reason').slice(0, DETAIL_LENGTH_MAX)
+  const detail = String(problem.detail ?? 'no reason given').slice(0, DETAIL_LENGTH_MAX)
   return kindOf(problem) ? `${detail} (${kindOf(problem)})` : detail
 }
 
@@ -261,7 +261,7 @@ function publicKeyOf(key: string): JWK {
 
 function locationOf({ headers }: IncomingResponse, base: string): string {
   const location = headers.get('location')
-  if (location === undefined) throw new Error('the answer of the authority lacks the header Location')
+  if (location === undefined) throw new Error("the CA's response has no Location header")
   // The authority compares the URL of an account as a text, so an absolute one must stay as it is.
   return URL.canParse(location) ? location : new URL(location, base).href
 }
@@ -270,8 +270,6 @@ function jsonOf<T>({ body }: IncomingResponse): T {
   try {
     return Object(JSON.parse(String(body)))
   } catch {
-    throw new Error(
-      `the authority does not answer with JSON: ${JSON.stringify(body.toString('utf8', 0, 80))}`,
-    )
+    throw new Error(`the CA's response is not JSON: ${JSON.stringify(body.toString('utf8', 0, 80))}`)
   }
 }

@@ -30,14 +30,14 @@ test.each<[string, Partial<typeof good>]>([
 })
 
 test.each<[string, Partial<typeof good>]>([
-  ['it has no certificate', { chain: '<html>' }],
-  ['its private key does not belong to its certificate', { key: newPrivateKey(random) }],
-  ['its chain is not in order', { chain: authority + certificate }],
+  ['it contains no certificate', { chain: '<html>' }],
+  ['its private key does not match its certificate', { key: newPrivateKey(random) }],
+  ['its chain is out of order', { chain: authority + certificate }],
   [
-    'its chain is not in order',
+    'its chain is out of order',
     { chain: certificate + CertificateAuthority.create('root', NOW, random).certificate },
   ],
-  ['a signature in its chain is wrong', { chain: forged() + authority }],
+  ['a signature in its chain is invalid', { chain: forged() + authority }],
   ['it lacks c.example, *.a.example, ::1', { names: ['a.example', 'c.example', '*.a.example', '::1'] }],
   ["expired at 2030-01-03T00:00:00.000Z, and this broker's clock shows 2030-01-04", { now: NOW + 72 * HOUR }],
   ['is not valid before 2029-12-31T23:00:00.000Z', { now: NOW - 26 * HOUR }],

@@ -24,14 +24,14 @@ export function validateChain(
     return (error as Error).message
   }
   const certificates = certificatesIn(chain)
-  if (ordered !== certificates.join('')) return 'its chain is not in order'
+  if (ordered !== certificates.join('')) return 'its chain is out of order'
   if (certificates.slice(1).some((issuer, at) => !certificates[at]!.verify(issuer.publicKey)))
-    return 'a signature in its chain is wrong'
+    return 'a signature in its chain is invalid'
   const listed = certificates[0]!.subjectAltName?.toLowerCase().split(', ') ?? []
   const has = (name: string) =>
     canonicalIp(name) ? certificates[0]!.checkIP(name) : listed.includes(`dns:${name}`)
   const missing = names.filter(name => !has(name))
-  if (missing.length > 0) return `it lacks ${missing.join(', ')}`
+  if (missing.length > 0) return `it does not cover ${missing.join(', ')}`
   const { begin } = validityOf(chain)
   const time = begin > now && begin - now < CLOCK_SKEW_MS ? begin : now
   const [fault] = validateCertificateUse(chain, { hosts: [], isClient: false }, time)

@@ -96,7 +96,7 @@ test('renew tells a failed order from one that takes long, and list says why non
   expect(await text('list')).toMatch(
     /\nacme SSL.* no certificate .*\n\nacme: .+\nacme: the next attempt is at/,
   )
-  expect((await cli('authority')).notes[0]).toContain('no authority of its own')
+  expect((await cli('authority')).notes[0]).toContain('no CA of its own')
   const scraped = await metrics()
   expect(scraped).toContain('loggerhead_tls_certificate_problem{source="acme",problem="missing"} 1')
   expect(scraped).toMatch(/^loggerhead_acme_failed_orders_total [1-9]/m)

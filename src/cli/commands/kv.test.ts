@@ -38,7 +38,7 @@ test('discovery is refused, and so is a server without TLS if that is demanded',
   const refusal = [expect.stringContaining('--discovery-srv: brokers are not looked up in DNS')]
   expect((await run('get', 'a', '-d', 'example.com')).notes).toEqual(refusal)
   expect((await run('get', 'a', '--insecure-transport=false')).notes).toEqual([
-    expect.stringContaining('it does not speak TLS'),
+    expect.stringContaining('it is not using TLS'),
   ])
 })
 

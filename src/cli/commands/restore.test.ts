@@ -79,10 +79,10 @@ test('refuses a backup that is unfinished, incomplete, damaged or of a newer ver
   const harms: [() => Promise<unknown>, RegExp][] = [
     [() => writeFile(`${copy}/backup-incomplete`, ''), /unfinished backup/],
     [() => rm(`${copy}/loggerhead-checkpoint`), /incomplete/],
-    [() => rm(`${copy}/fruit-0`, { recursive: true }), /fruit-0 is damaged.*missing/],
-    [() => rm(`${copy}/${SEGMENT}`), /fruit-0.* is damaged/],
-    [() => truncate(`${copy}/${SEGMENT}`, 0), /fruit-0.* is damaged/],
-    [() => edit(SEGMENT, text => text.replace('apples', 'maples')), /log is damaged.*--partial/s],
+    [() => rm(`${copy}/fruit-0`, { recursive: true }), /fruit-0 is corrupt.*missing/],
+    [() => rm(`${copy}/${SEGMENT}`), /fruit-0.* is corrupt/],
+    [() => truncate(`${copy}/${SEGMENT}`, 0), /fruit-0.* is corrupt/],
+    [() => edit(SEGMENT, text => text.replace('apples', 'maples')), /log is corrupt.*--partial/s],
     [() => edit('meta.properties', text => text.replace(/(format.*=)1/, '$19')), /has format version 9/],
     [() => rm(`${copy}/__cluster_metadata-0`, { recursive: true }), /__cluster_metadata-0/],
   ]

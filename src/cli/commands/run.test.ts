@@ -70,7 +70,7 @@ describe('loggerhead run', { tags: ['system'] }, () => {
       status: 2,
     })
     expect(run(['no-such-program'])).toMatchObject({
-      stderr: 'loggerhead: cannot run no-such-program: there is no such program in PATH\n',
+      stderr: 'loggerhead: cannot run no-such-program: program not found in PATH\n',
       status: 127,
     })
   })

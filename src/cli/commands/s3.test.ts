@@ -14,6 +14,6 @@ test('a plain broker creates an access key, shows its secret once, and deletes i
   expect((await run(`delete ${accessKeyId}`)).code).toBe(0)
   expect(await run(`delete ${accessKeyId}`)).toMatchObject({
     code: 1,
-    notes: [expect.stringContaining('no such access key')],
+    notes: [expect.stringContaining('the access key does not exist')],
   })
 })

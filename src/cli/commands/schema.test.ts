@@ -274,7 +274,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
   test('the topic of the registry is deleted only after a question', async () => {
     const { cli, run } = await openRegistry()
     await run('schema create a ./one.avsc')
-    expect((await cli('topic delete _schemas')).notes[0]).toContain('has all schemas of the registry')
+    expect((await cli('topic delete _schemas')).notes[0]).toContain("contains all of the registry's schemas")
     await run('schema get a', 'topic delete _schemas --yes')
   })
 
@@ -329,7 +329,7 @@ describe('the connection to a registry', { tags: 'system' }, () => {
     const { broker, cli } = await openRegistry({ tls: true, users: { ann: 'sécret' }, config })
     const authority = join(await temporaryFolder(), 'ca.pem')
     writeFileSync(authority, broker.authority!)
-    expect(await cli('schema list')).toMatchObject(failure('does not come from a trusted authority'))
+    expect(await cli('schema list')).toMatchObject(failure('is not signed by a trusted CA'))
     expect(await cli(`schema list --tls-ca ${authority}`)).toMatchObject(failure('(401): use --user'))
     const login = `--tls-ca ${authority} --user ann`
     const asked = { code: 0, notes: ['password for ann: '] }

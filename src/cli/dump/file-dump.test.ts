@@ -171,6 +171,6 @@ test('prints a write-ahead log with its index and checkpoint', async () => {
 
 test('does not report an old message format as damage', async () => {
   const error = await dump(LOG, readOldMessages('v2-then-v1')).catch(reason => reason)
-  expect(error).toMatchObject({ position: 109, message: expect.stringMatching(/messages of format v1/) })
-  expect(error.message).not.toMatch(/damage/)
+  expect(error).toMatchObject({ position: 109, message: expect.stringMatching(/messages in format v1/) })
+  expect(error.message).not.toMatch(/damage|corrupt/)
 })

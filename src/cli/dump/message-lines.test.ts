@@ -105,7 +105,7 @@ describe('names the field that cannot be converted:', () => {
       'there is no message Fetch; a valid name is FetchRequest',
     )
     expect(() => encodeHexMessage('FetchRequest', 99, {})).toThrow(
-      'FetchRequest has no version 99, only 4 to 18',
+      'FetchRequest does not support version 99, only 4 to 18',
     )
     expect(() => decodeHexMessage('FetchRequest', 4, 'abc')).toThrow('the bytes are not hex')
     expect(() => decodeHexMessage('HeartbeatResponse', 0, '000000')).toThrow('1 bytes after the end')
@@ -187,7 +187,7 @@ describe('the command', { tags: 'system' }, () => {
         name: 'HeartbeatResponse',
         version: 7,
         hex: '',
-        error: 'HeartbeatResponse has no version 7, only 0 to 4',
+        error: 'HeartbeatResponse does not support version 7, only 0 to 4',
       },
     ])
   })
@@ -196,7 +196,7 @@ describe('the command', { tags: 'system' }, () => {
     [
       1,
       ['decode', 'HeartbeatResponse', '0', '00'],
-      'HeartbeatResponse v0 errorCode: needs 2 bytes, 1 remain (at byte 0)',
+      'HeartbeatResponse v0 errorCode: expected 2 bytes, but only 1 remain (at byte 0)',
     ],
     [1, ['decode', 'HeartbeatResponse', 'x', '00'], 'version x is not a whole number'],
     [1, ['encode', 'HeartbeatResponse', '0', '{}'], 'errorCode: missing'],

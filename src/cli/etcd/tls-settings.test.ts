@@ -104,7 +104,7 @@ describe('certificates that cannot be used are refused:', () => {
     [{ ...secure, ...files, 'key-file': '/missing' }, '--key-file /missing: cannot be read (ENOENT)'],
     [
       { ...secure, 'cert-file': authority, 'key-file': authority },
-      `--cert-file ${authority}: it has no private key`,
+      `--cert-file ${authority}: it contains no private key`,
     ],
     [
       { ...secure, ...files, 'tls-min-version': 'TLS1.1' },

@@ -14,12 +14,12 @@ test.each([
   [
     ['--cacert', import.meta.filename],
     1,
-    `${import.meta.filename} (--tls-ca): it has none of the formats PEM, PKCS12 and JKS`,
+    `${import.meta.filename} (--tls-ca): it is not in PEM, PKCS12 or JKS format`,
   ],
   [
     ['--cert', certificatePath('server.p12'), '--key', certificatePath('server.p12')],
     1,
-    'it has no private key',
+    'it contains no private key',
   ],
 ])('%j is refused with advice', async (args, code, text) => {
   const result = await runCommand(['kv', 'get', 'a', '--endpoints', 'localhost:1', ...args])

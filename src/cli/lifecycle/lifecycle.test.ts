@@ -82,7 +82,7 @@ test('a detached start that is refused prints the reason, and leaves the folder 
   writeFileSync(join(data, 'orders-0', '00000000000000000000.log'), '')
   expect(await detach(data)).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/^loggerhead: \S+ has partitions, .*\n$/),
+    stderr: expect.stringMatching(/^loggerhead: \S+ contains partitions, .*\n$/),
   })
   expect(readdirSync(data)).toEqual(['orders-0'])
 })

@@ -152,7 +152,7 @@ test('a node that has lost the only copy of a partition is not ready until the o
   process.kill(node, 'SIGSTOP')
   rmSync(join(data, '2'), { recursive: true })
   process.kill(node, 'SIGKILL')
-  expect((await command.find('not-ready')).text).toContain('has lost its copy of 1 partition (single-')
+  expect((await command.find('not-ready')).text).toContain('has lost its replica of 1 partition (single-')
   expect(command.lines.join()).not.toContain('node-ready')
 
   await succeed('config', 'set', 'broker', 'default', 'loggerhead.readiness.lost.partitions.ignored=true')

@@ -357,7 +357,7 @@ export class Balancer {
     const full = copiesOf({ from, to }).find(id => isCritical(seen.get(id) ?? {}))
     const sources = sourcesOf({ from, to }, seen)
     if (full === undefined || sources.some(one => one.isDrained || isCritical(one))) return true
-    const text = `the balancer does not copy ${topic}-${partition}, because the disk of broker ${full} is over 90 % full and no other broker can take it: free some space, or add a broker`
+    const text = `the balancer cannot copy ${topic}-${partition}, because the disk of broker ${full} is over 90 % full and no other broker can take it: free some space, or add a broker`
     this.#options.logger.limited(
       'balancer space',
       { event: 'balancer-no-space', topic, partition, broker: full },
@@ -371,7 +371,7 @@ export class Balancer {
     const { metadata, logger } = this.#options
     const alive = from.filter(id => seen.get(id)?.isAlive)
     if (!losesObjectStore(metadata, topic, alive, to)) return true
-    const text = `the balancer does not move ${topic}-${partition} to broker ${to.join(', ')}, where its history could not be read: give all brokers the remote store of the cluster`
+    const text = `the balancer cannot move ${topic}-${partition} to broker ${to.join(', ')}, which could not read its tiered history: configure the same object store on all brokers`
     logger.limited('balancer store', { event: 'balancer-no-store', topic, partition }, text)
     return false
   }
@@ -396,7 +396,7 @@ export class Balancer {
       this.#resting.delete(`${topic}-${partition}`)
       this.#resting.set(`${topic}-${partition}`, this.#options.clock.mono())
     }
-    const text = `the balancer moves ${topic}-${partition} from brokers ${from} to ${to}`
+    const text = `the balancer is moving ${topic}-${partition} from brokers ${from} to ${to}`
     this.#options.logger.limited(
       'balancer',
       { event: 'balancer-move', topic, partition, from, to },

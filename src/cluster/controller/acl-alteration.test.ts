@@ -49,7 +49,7 @@ test.each<[differences: Partial<Acl>, text: string]>([
   [{ permission: AclPermission.ANY }, 'Invalid permissionType ANY'],
   [{ host: '' }, 'Host pattern cannot be null or empty'],
   [{ host: '10.0.0.0/33' }, "Invalid CIDR notation '10.0.0.0/33'"],
-  [{ resourceName: 'x'.repeat(2_000) }, 'an access rule can have at most 2000 bytes'],
+  [{ resourceName: 'x'.repeat(2_000) }, 'an ACL is limited to 2000 bytes'],
 ])('refuses a rule with %j', (differences, text) => {
   expect(planAclCreation(aclsWith(), [rule(differences)])).toMatchObject({
     changes: [],
@@ -76,11 +76,11 @@ test('refuses rules that would make the batch of their removal too large', () =>
   )
   const { changes, result } = planAclCreation(aclsWith(...long.slice(0, 500)), long.slice(100))
   expect(changes).toHaveLength(547)
-  expect(result.at(-1)?.message).toBe('all access rules can have at most 2000000 bytes')
+  expect(result.at(-1)?.message).toBe('ACLs are limited to 2000000 bytes in total')
 })
 
 test('refuses a request whose rules can never fit, without looking at them one by one', () => {
-  const text = 'a request can add at most 10000 access rules with 2000000 bytes'
+  const text = 'a request can add at most 10000 ACLs and 2000000 bytes in total'
   const long = Array.from({ length: 1_100 }, () => rule({ resourceName: 'x'.repeat(1_900) }))
   expect(() => planAclCreation(aclsWith(), long)).toThrow(text)
   expect(() => planAclCreation(aclsWith(), Array(ACLS_MAX + 1).fill(rule()))).toThrow(text)
@@ -113,7 +113,7 @@ test('removes the rules that filters select, and names them for each filter, as 
 
 test('refuses a request with too many filters', () => {
   const filters = Array.from({ length: 1_001 }, () => everything)
-  expect(() => planAclDeletion(aclsWith(), filters)).toThrow('a request can have at most 1000 filters')
+  expect(() => planAclDeletion(aclsWith(), filters)).toThrow('a request can contain at most 1000 filters')
 })
 
 test('refuses a request that would compare filters with rules more than a million times', () => {
@@ -121,5 +121,5 @@ test('refuses a request that would compare filters with rules more than a millio
   const named = Array.from({ length: 1_000 }, (_, index) => ({ ...everything, resourceName: `t${index}` }))
   expect(planAclDeletion(acls, named).changes).toHaveLength(1_000)
   const nameless = named.map(filter => ({ ...filter, resourceName: null }))
-  expect(() => planAclDeletion(acls, nameless)).toThrow('send fewer in one request')
+  expect(() => planAclDeletion(acls, nameless)).toThrow('send fewer in each request')
 })

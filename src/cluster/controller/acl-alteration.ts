@@ -47,7 +47,7 @@ export function planAclCreation(
   if (wanted.length > ACLS_MAX || wantedBytes > ALL_BYTES_MAX)
     throw new KafkaError(
       'POLICY_VIOLATION',
-      `a request can add at most ${ACLS_MAX} access rules with ${ALL_BYTES_MAX} bytes`,
+      `a request can add at most ${ACLS_MAX} ACLs and ${ALL_BYTES_MAX} bytes in total`,
     )
   const added = new Map<string, Acl>()
   let bytes = acls.bytes
@@ -56,12 +56,9 @@ export function planAclCreation(
     const key = aclKey(acl)
     if (error || acls.has(key) || added.has(key)) return error
     if (acls.count + added.size >= ACLS_MAX)
-      return new KafkaError(
-        'POLICY_VIOLATION',
-        `there are ${ACLS_MAX} access rules already, which is the limit`,
-      )
+      return new KafkaError('POLICY_VIOLATION', `the limit of ${ACLS_MAX} ACLs has been reached`)
     if (bytes + aclBytes(acl) > ALL_BYTES_MAX)
-      return new KafkaError('POLICY_VIOLATION', `all access rules can have at most ${ALL_BYTES_MAX} bytes`)
+      return new KafkaError('POLICY_VIOLATION', `ACLs are limited to ${ALL_BYTES_MAX} bytes in total`)
     bytes += aclBytes(acl)
     added.set(key, acl)
     return undefined
@@ -82,7 +79,7 @@ export function planAclDeletion(
   filters: readonly AclFilter[],
 ): { changes: AclChange[]; result: DeletedAcls[] } {
   if (filters.length > FILTERS_MAX)
-    throw new KafkaError('INVALID_REQUEST', `a request can have at most ${FILTERS_MAX} filters`)
+    throw new KafkaError('INVALID_REQUEST', `a request can contain at most ${FILTERS_MAX} filters`)
   const { all } = acls
   const byName = Map.groupBy(all, ({ resourceName }) => resourceName)
   const byPrincipal = Map.groupBy(all, ({ principal }) => principal)
@@ -101,7 +98,7 @@ export function planAclDeletion(
     const candidates = candidatesFor(filter)
     comparisons += candidates.length
     if (comparisons + COMPARISONS_PER_REPEAT * repeats > COMPARISONS_MAX)
-      throw new KafkaError('INVALID_REQUEST', 'the filters select too many rules: send fewer in one request')
+      throw new KafkaError('INVALID_REQUEST', 'the filters match too many ACLs: send fewer in each request')
     const selected = candidates.filter(
       acl => matchesAcl(filter, acl) && (left.has(acl) || repeats++ < REPEATS_MAX),
     )
@@ -131,7 +128,7 @@ export function validateAcl(acl: Acl): KafkaError | undefined {
     return refusal(
       `Could not parse principal from \`${principal}\` (no colon is present separating the principal type from the principal name)`,
     )
-  if (aclBytes(acl) > ACL_BYTES_MAX) return refusal(`an access rule can have at most ${ACL_BYTES_MAX} bytes`)
+  if (aclBytes(acl) > ACL_BYTES_MAX) return refusal(`an ACL is limited to ${ACL_BYTES_MAX} bytes`)
   if (host === '') return refusal('Host pattern cannot be null or empty')
   if (host.includes('/') && ipPrefixOf(host) === undefined) return refusal(`Invalid CIDR notation '${host}'`)
   return undefined

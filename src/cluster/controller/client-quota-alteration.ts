@@ -144,13 +144,10 @@ function requireRoom(count: number, entity: QuotaEntity): void {
   if ([...entity.values()].join('').length > NAMES_LENGTH_MAX)
     throw new KafkaError(
       'INVALID_REQUEST',
-      `the names in a quota may have ${NAMES_LENGTH_MAX} characters together`,
+      `the names in a quota are limited to ${NAMES_LENGTH_MAX} characters in total`,
     )
   if (count <= CLIENT_QUOTAS_MAX) return
-  throw new KafkaError(
-    'POLICY_VIOLATION',
-    `there are quotas for ${CLIENT_QUOTAS_MAX} clients already, which is the limit`,
-  )
+  throw new KafkaError('POLICY_VIOLATION', `the limit of ${CLIENT_QUOTAS_MAX} client quotas has been reached`)
 }
 
 /** Formats an entity as Kafka does in its messages. */

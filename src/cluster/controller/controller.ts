@@ -273,7 +273,7 @@ export class Controller {
     const fault = validateTopicName(name)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
     if (RESERVED_NAMES.includes(name)) {
-      throw new KafkaError('INVALID_TOPIC_EXCEPTION', `${name} is the broker's own log`)
+      throw new KafkaError('INVALID_TOPIC_EXCEPTION', `${name} is reserved for the broker's own log`)
     }
     if (this.#metadata.findTopic(name)) {
       throw new KafkaError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
@@ -296,7 +296,8 @@ export class Controller {
       if (other.toLowerCase() !== folded) continue
       throw new KafkaError(
         'INVALID_TOPIC_EXCEPTION',
-        `Topic '${name}' collides with existing topic: ${other}. The disk of this broker ignores case.`,
+        `Topic '${name}' collides with existing topic: ${other}. This broker's file system is ` +
+          'case-insensitive.',
       )
     }
   }
@@ -393,7 +394,7 @@ function addPartition(
   if (leftOut.length * 2 >= nodes.length)
     throw new KafkaError(
       'INVALID_REPLICATION_FACTOR',
-      `Unable to replicate the partition ${nodes.length} time(s): the cluster was recovered without broker ${leftOut.join(', ')}. Start the missing brokers first, or ask for fewer replicas.`,
+      `Unable to replicate the partition ${nodes.length} time(s): the cluster was recovered without broker ${leftOut.join(', ')}. Start the missing brokers first, or request fewer replicas.`,
     )
   const replicas = nodes.map(nodeId => ({ nodeId, directoryId: place.directoryOn(nodeId) }))
   return { type: 'partition', topicId, index, value: newPartition(replicas, placedBy) }

@@ -17,5 +17,5 @@ test('one batch of passwords cannot exceed the limit of users, in which each nam
       nodeWorld().random,
     )
   expect(upsertWith('user-0').at(-1)).toMatchObject({ user: 'user-0', mechanism: 2 })
-  expect(() => upsertWith('another')).toThrow('there are 10000 users already')
+  expect(() => upsertWith('another')).toThrow('the limit of 10000 users has been reached')
 })

@@ -79,16 +79,16 @@ export function alterCredentials(
       const { names, nameBytes } = REVOKED_MAX
       const before = credentials.revocations.get(user) ?? 0
       if (user === '' || Buffer.byteLength(user) > nameBytes)
-        throw new KafkaError('UNACCEPTABLE_CREDENTIAL', `Username must have 1 to ${nameBytes} bytes`)
+        throw new KafkaError('UNACCEPTABLE_CREDENTIAL', `Username must be 1 to ${nameBytes} bytes long`)
       if ((user === 'ANONYMOUS' || user === '*') && !credentials.credentialsOf(user))
         throw new KafkaError(
           'UNACCEPTABLE_CREDENTIAL',
-          `${user} is not a single user: name each user, or deny ${user} with an ACL`,
+          `${user} is not a single user: specify each user, or deny ${user} with an ACL`,
         )
       if (before === 0 && ++revokedNames > names)
         throw new KafkaError(
           'POLICY_VIOLATION',
-          `${names} names were revoked, which is the limit: deny this user with ACLs`,
+          `the limit of ${names} revoked names has been reached: deny this user with ACLs instead`,
         )
       return { type: 'revocations', user, value: before + 1 }
     })
@@ -128,7 +128,7 @@ function planUpsertion(
   if (!credentials.credentialsOf(user)) {
     newUsers.add(user)
     if (credentials.count + newUsers.size > USERS_MAX)
-      throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
+      throw new KafkaError('POLICY_VIOLATION', `the limit of ${USERS_MAX} users has been reached`)
   }
   return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
 }
@@ -172,12 +172,13 @@ function checkPassword({
   if (iterations < SCRAM_ITERATIONS.min) refuse('Too few iterations')
   if (iterations > SCRAM_ITERATIONS.max) refuse('Too many iterations')
   if (name.length > USER_NAME_LENGTH_MAX)
-    refuse(`Username must have at most ${USER_NAME_LENGTH_MAX} characters`)
-  if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must have 1 to ${LENGTH_MAX} bytes`)
+    refuse(`Username must be at most ${USER_NAME_LENGTH_MAX} characters long`)
+  if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must be 1 to ${LENGTH_MAX} bytes long`)
   if (!keys && saltedPassword.length === 0) refuse('The password must not be empty')
-  if (saltedPassword.length > LENGTH_MAX) refuse(`The salted password must have at most ${LENGTH_MAX} bytes`)
+  if (saltedPassword.length > LENGTH_MAX)
+    refuse(`The salted password must be at most ${LENGTH_MAX} bytes long`)
   const keyBytes = mechanism === ScramMechanism.SHA_256 ? 32 : 64
-  if (keys && keys.length !== 2 * keyBytes) refuse(`Each key must have ${keyBytes} bytes`)
+  if (keys && keys.length !== 2 * keyBytes) refuse(`Each key must be ${keyBytes} bytes long`)
 }
 
 function credentialOf(upsertion: CredentialUpsertion): ScramCredential {

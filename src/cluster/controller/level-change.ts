@@ -17,12 +17,13 @@ import type { MetadataChange } from '../metadata/metadata-records.ts'
 export function raiseLevel(metadata: MetadataImage, level: number): MetadataChange[] {
   const { featureLevel } = metadata
   if (level === featureLevel) return []
-  if (level < featureLevel) throw refusal(`The cluster has level ${featureLevel}, which is never lowered.`)
+  if (level < featureLevel)
+    throw refusal(`The cluster is at feature level ${featureLevel}, which cannot be lowered.`)
   const tooOld = [...metadata.registrations].filter(([, broker]) => levelsOf(broker).newest < level)
   if (tooOld.length === 0) return [{ type: 'featureLevel', name: LEVEL_FEATURE, level }]
   const names = tooOld.map(([nodeId, broker]) => `broker ${nodeId} (up to ${levelsOf(broker).newest})`)
   throw refusal(
-    `Some registered brokers do not support level ${level} yet: ${names.join(', ')}. Start a newer version of Loggerhead there first.`,
+    `Some registered brokers do not support level ${level} yet: ${names.join(', ')}. Upgrade Loggerhead on those brokers first.`,
   )
 }
 

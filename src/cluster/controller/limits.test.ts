@@ -10,9 +10,9 @@ test('each broker has its own limit of partitions, and one topic has no more tha
     async cluster => {
       const refusalOf = async (name: string, ...assignments: number[][]) =>
         (await cluster.createTopic(name, assignments)).errorMessage
-      expect(await refusalOf('a', [1], [2], [3])).toContain('a topic has at most 2 partitions')
+      expect(await refusalOf('a', [1], [2], [3])).toContain('a topic can have at most 2 partitions')
       expect(await refusalOf('a', [1, 2], [1, 3])).toBeNull()
-      expect(await refusalOf('b', [3], [1])).toContain('broker 1 would get 1 on top of its 2')
+      expect(await refusalOf('b', [3], [1])).toContain('broker 1 would get 1 in addition to its 2')
       expect(await refusalOf('b', [3], [2])).toBeNull()
       expect(await cluster.brokers.get(1)!.metrics()).toContain('\nloggerhead_partitions 2\n')
     },

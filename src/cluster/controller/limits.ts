@@ -33,14 +33,14 @@ export function requireRoomForTopic(setting: number, metadata: MetadataImage): v
   const max = topicsMaxOf(setting, metadata)
   if (metadata.topicCount < max) return
   const rule = max === setting ? '' : ` is ${setting} for every three brokers`
-  const text = `there are ${max} topics already, which is the limit (loggerhead.topics.max${rule})`
+  const text = `the limit of ${max} topics has been reached (loggerhead.topics.max${rule})`
   throw new LimitError('loggerhead.topics.max', 'POLICY_VIOLATION', text)
 }
 
 /** Throws if a topic may not have this many partitions. Every broker handles a topic in one turn. */
 export function requireSmallTopic(count: number, max: number): void {
   if (count <= max) return
-  const text = `a topic has at most ${max} partitions (loggerhead.partitions.max)`
+  const text = `a topic can have at most ${max} partitions (loggerhead.partitions.max)`
   throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
 }
 
@@ -53,7 +53,7 @@ export function requireRoomForReplicas(
   for (const [nodeId, { length }] of Map.groupBy(assignments.flat(), nodeId => nodeId)) {
     const present = partitionsOn(nodeId, metadata)
     if (present + length <= max) continue
-    const text = `a broker holds at most ${max} partitions (loggerhead.partitions.max), and broker ${nodeId} would get ${length} on top of its ${present}`
+    const text = `a broker can hold at most ${max} partitions (loggerhead.partitions.max), and broker ${nodeId} would get ${length} in addition to its ${present}`
     throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
   }
 }
@@ -64,7 +64,7 @@ const SHARE_REMEDY = 'delete unused topics, or ask a super user'
 export function requireShareOfTopics(owner: QuotaOwner, setting: number, metadata: MetadataImage): void {
   const held = metadata.topicOwners.topicsOf(owner)
   if (isFairShare(held + 1, topicsMaxOf(setting, metadata) - metadata.topicCount - 1)) return
-  const text = `${owner} has ${held} topics, which is one user's share of loggerhead.topics.max=${setting}: ${SHARE_REMEDY}`
+  const text = `${owner} has ${held} topics, which is the per-user share of loggerhead.topics.max=${setting}: ${SHARE_REMEDY}`
   throw new LimitError('loggerhead.topics.max', 'POLICY_VIOLATION', text)
 }
 
@@ -81,7 +81,7 @@ export function requireShareOfReplicas(
   for (const [nodeId, { length }] of Map.groupBy(assignments.flat(), nodeId => nodeId)) {
     const held = metadata.topicOwners.replicasOf(owner, nodeId) + length
     if (isFairShare(held, max - partitionsOn(nodeId, metadata) - length)) continue
-    const text = `the topic's creator would have ${held} partitions on broker ${nodeId}, which exceeds one user's share of loggerhead.partitions.max=${max}: ${SHARE_REMEDY}`
+    const text = `the topic's creator would have ${held} partitions on broker ${nodeId}, which exceeds the per-user share of loggerhead.partitions.max=${max}: ${SHARE_REMEDY}`
     throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
   }
 }
@@ -111,17 +111,17 @@ export function requireRoomForConfigs(
   let length = 0
   for (const [name, text] of value) length += name.length + text.length
   if (length > CONFIGS_LENGTH_MAX)
-    refuse(`the settings of one resource may have ${CONFIGS_LENGTH_MAX} characters in all`)
+    refuse(`the settings of one resource are limited to ${CONFIGS_LENGTH_MAX} characters in total`)
   // There are few brokers, and their settings may be the remedy for a full cluster.
   if (resourceType === ConfigResourceCode.BROKER && /^(|0|[1-9]\d*)$/.test(resourceName)) return
   if (!configs.quota.allows(owner, growth, CONFIGS_BYTES + ORDINARY_CONFIG_BYTES * topicCount))
     refuse(
-      `the settings of all resources take ${configs.quota.used} bytes, and this user has no room for more: delete unused ones`,
+      `the settings of all resources take up ${configs.quota.used} bytes, and this user's share is used up: delete unused settings`,
     )
   if (isTopic || before.value.size > 0) return
   const counts = configs.countsOf(resourceType)
   if (!counts.allows(owner, 1, CONFIG_RESOURCES_MAX))
-    refuse(`${counts.used} resources of this kind have settings already, which is the limit for this user`)
+    refuse(`${counts.used} resources of this type already have settings, which is the limit for this user`)
 }
 
 function refuse(problem: string): never {

@@ -133,7 +133,7 @@ export function directoriesOf(metadata: MetadataImage): (nodeId: number) => stri
     if (directories.length === 0)
       throw new KafkaError(
         'INVALID_REPLICATION_FACTOR',
-        `Unable to replicate the partition: all log directories of broker ${nodeId} that are online are cordoned.`,
+        `Unable to replicate the partition: all online log directories of broker ${nodeId} are cordoned.`,
       )
     const fewest = directories.reduce((a, b) => (countOf(b) < countOf(a) ? b : a))
     placed.set(fewest, countOf(fewest) + 1)

@@ -159,11 +159,12 @@ export class DiskHealthMonitor {
     const { quorum, logger } = this.#options
     const directory = quorum.replicas.find(groupKey(group))!.log.root
     const { isFull, syncMs } = this.#diskOf(group, nodeId)
-    const problem = isFull ? 'is full' : `takes about ${syncMs} ms for a write`
+    const problem = isFull ? 'is full' : `takes about ${syncMs} ms per write`
     logger.limited(
       `hand-over from ${directory}`,
       { event: 'disk-hand-over', directory, isFull, syncMs },
-      `the disk of ${directory} ${problem}, so brokers with better disks take over its partitions`,
+      `the disk of ${directory} ${problem}, so leadership of its partitions is moving to brokers with ` +
+        'healthier disks',
     )
   }
 }

@@ -287,14 +287,14 @@ export class ReplicaAssignments {
     await this.unregister(nodeId)
     // The operator stops the node next.
     const hasVote = () => this.voterChanges.votes(nodeId) || this.#controller.votesEverywhere(nodeId)
-    await this.voterChanges.until(() => !hasVote(), DISMISSAL_MS, `node ${nodeId} still votes`)
+    await this.voterChanges.until(() => !hasVote(), DISMISSAL_MS, `node ${nodeId} is still a voter`)
   }
 
   #requireVoters(): MetadataVoters {
     if (this.#voters) return this.#voters
     throw new KafkaError(
       'VOTER_NOT_FOUND',
-      'this broker runs alone. To let others join it, see docs/guides/cluster.md',
+      'this is a single broker. To let other brokers join it, see docs/guides/cluster.md',
     )
   }
 

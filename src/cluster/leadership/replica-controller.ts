@@ -84,7 +84,7 @@ export class ReplicaController {
     )
       throw new KafkaError(
         'INVALID_REPLICA_ASSIGNMENT',
-        `All brokers need a replica of ${name}, and the controller chooses those that vote.`,
+        `Every broker must have a replica of ${name}, and the controller chooses which of them vote.`,
       )
     const factor = (isReassigning(image) ? image.previous : nodesOf(image)).length
     if (!allowsOtherFactor && wanted.length !== factor)
@@ -96,7 +96,7 @@ export class ReplicaController {
     if (nodes && losesObjectStore(this.#metadata, name, alive, nodes))
       throw new KafkaError(
         'INVALID_REPLICA_ASSIGNMENT',
-        `The history of ${name} could not be read on broker ${nodes.join(', ')}. First give all brokers the remote store of the cluster; see loggerhead cluster health.`,
+        `Broker ${nodes.join(', ')} could not read the tiered history of ${name}. Configure the same object store on all brokers first; see loggerhead cluster health.`,
       )
     const isPresent = wanted.join() === goal.join()
     // Somebody has asked for fewer replicas, and the balancer must not add them again.
@@ -168,7 +168,7 @@ export class ReplicaController {
     if (!best && !mayBeEmpty)
       throw new KafkaError(
         'ELIGIBLE_LEADERS_NOT_AVAILABLE',
-        `No broker that can be reached has a replica of ${name}-${index}`,
+        `No reachable broker has a replica of ${name}-${index}`,
       )
     const refilled = targetNodesOf(image).filter(isAlive)
     const emptyReplica = () => {

@@ -86,7 +86,8 @@ export class Reassembly {
     const id = reader.uint32('id')
     const size = reader.uint32('size')
     const frame = this.#unfinished.get(id) ?? this.#begin(id, size)
-    if (frame.filledBytes + records.length > frame.size) throw misfit('a fragment goes beyond its frame')
+    if (frame.filledBytes + records.length > frame.size)
+      throw misfit('a fragment extends past the end of its frame')
     frame.ref.buffer.set(records, frame.filledBytes)
     frame.filledBytes += records.length
     if (frame.filledBytes < frame.size) return
@@ -104,8 +105,7 @@ export class Reassembly {
   }
 
   #begin(id: number, size: number): Unfinished {
-    if (this.#bytes + size > this.#bytesMax)
-      throw misfit(`unfinished frames have more than ${this.#bytesMax} bytes`)
+    if (this.#bytes + size > this.#bytesMax) throw misfit(`incomplete frames exceed ${this.#bytesMax} bytes`)
     const frame = { ref: this.#pool.acquire(size), size, filledBytes: 0 }
     this.#unfinished.set(id, frame)
     this.#bytes += size
@@ -114,5 +114,5 @@ export class Reassembly {
 }
 
 function misfit(reason: string): CorruptionError {
-  return new CorruptionError('a frame of another broker', 0, reason)
+  return new CorruptionError('a frame from another broker', 0, reason)
 }

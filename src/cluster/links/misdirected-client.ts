@@ -10,7 +10,7 @@ import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
 
 export const MISDIRECTED_CLIENT_TEXT =
-  'the controller listener of Loggerhead serves only other nodes: connect to the listener of a broker, with --bootstrap-server'
+  "Loggerhead's controller listener serves only other nodes: connect to a broker listener with --bootstrap-server"
 
 const APIS = [ApiVersions, DescribeCluster].map(({ key, versions }) => ({
   apiKey: key,

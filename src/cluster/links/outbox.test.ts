@@ -147,6 +147,6 @@ test('fragments are refused if they go beyond their frame, or need too much memo
   const reassembly = new Reassembly(new BufferPool(), 1_000)
   const add = (fragment: PeerFrame) => reassembly.add(fragment, () => expect.unreachable())
   add(fragmentOf(1, 600, 500))
-  expect(() => add(fragmentOf(1, 600, 500))).toThrow('a fragment goes beyond its frame')
-  expect(() => add(fragmentOf(2, 600, 500))).toThrow('unfinished frames have more than 1000 bytes')
+  expect(() => add(fragmentOf(1, 600, 500))).toThrow('a fragment extends past the end of its frame')
+  expect(() => add(fragmentOf(2, 600, 500))).toThrow('incomplete frames exceed 1000 bytes')
 })

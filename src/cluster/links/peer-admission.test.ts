@@ -51,5 +51,5 @@ test.each([
 ])('a greeting that is too %s is refused with the remedy, whatever follows its version', (age, version) => {
   const handshake = new PeerHandshake({} as PeerHandshakeOptions, {} as Connection, () => undefined)
   const hello = Buffer.concat(encodeFrame(FrameKind.HELLO, writer => writer.int16(version)))
-  expect(() => handshake.take(hello.subarray(4))).toThrow(`too ${age}: start the same version`)
+  expect(() => handshake.take(hello.subarray(4))).toThrow(`too ${age}: run the same version`)
 })

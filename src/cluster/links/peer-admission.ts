@@ -116,7 +116,7 @@ export class PeerAdmission {
     if (this.isForeign(claim))
       return `it belongs to ${formatClusterIdentity(identityOf(claim))}, not to ${this.#ownCluster}`
     if (this.#options.clusterId.agreeWith({ clusterId, isProvisional }) !== undefined) return null
-    return `it belongs to cluster ${clusterId}, or its controller.quorum.voters are different`
+    return `it belongs to cluster ${clusterId}, or its controller.quorum.voters setting differs`
   }
 
   /** Takes in the claim of a broker that has proved the secret. Returns the same as `refusalOf`. */
@@ -130,7 +130,7 @@ export class PeerAdmission {
     if (!this.isForeign(claim)) return refusal
     this.recordForeign(claim)
     this.checkOutvoted()
-    return `${refusal}, as ${this.#roots} does. The broker with the wrong folder must start with an empty one. Keep the old folder, which may have the only copy of some records`
+    return `${refusal}, which ${this.#roots} belongs to. Start the broker that has the wrong data directory with an empty one. Keep the old directory, which may hold the only copy of some records`
   }
 
   /** Calls `onOutvoted` if this broker should give up. */
@@ -174,7 +174,7 @@ export class PeerAdmission {
       .find(one => this.isForeign(one) && one.clusterId === clusterId.value && !this.#silent.has(one.nodeId))
     if (!rival || canDoWithout?.([rival.nodeId])) return
     onOutvoted(
-      `${this.#roots} was restored from a backup, but node ${rival.nodeId} runs with other data: its old folder, or another backup. A cluster continues from one restore. Stop the node whose data you do not want, put its folder aside, and start it with an empty one.`,
+      `${this.#roots} was restored from a backup, but node ${rival.nodeId} is running with different data: its old directory, or another backup. A cluster can continue from only one restore. Stop the node whose data you do not want, move its directory aside, and start it with an empty one.`,
     )
   }
 
@@ -190,7 +190,7 @@ export class PeerAdmission {
   #describeOutvoted(majority: readonly PeerClaim[]): string {
     const nodes = majority.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
     const theirs = formatClusterIdentity(identityOf(majority[0]!))
-    return `${this.#roots} belongs to ${this.#ownCluster}, but nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)} belong to ${theirs}. To join them, put the folder aside, and start this node with its own folder or with an empty one (log.dirs). If this folder is the right one, stop those nodes, put their folders aside, and start them with empty ones.`
+    return `${this.#roots} belongs to ${this.#ownCluster}, but nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)} belong to ${theirs}. To join them, move the directory aside, and start this node with its own directory or an empty one (log.dirs). If this directory is the right one, stop those nodes, move their directories aside, and start them with empty ones.`
   }
 
   get #ownCluster(): string {

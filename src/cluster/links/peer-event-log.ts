@@ -12,7 +12,7 @@ import type { Address } from '../../base/network.ts'
 /** Time for which a broker may be silent after the start before the log says so. */
 export const START_PATIENCE_MS = 5_000
 
-const SEED_REMEDY = 'A seed must be the controller listener of a node that runs in a cluster'
+const SEED_REMEDY = 'A seed must be the controller listener of a running node in a cluster'
 
 /** The state of a broker according to the log. */
 interface Told {

@@ -157,7 +157,7 @@ export function openFrame(frame: Buffer): PeerFrame {
   const headerEnd = frame.length < PREFIX_BYTES - SIZE_BYTES ? -1 : frame.readUInt32BE(4)
   const isWhole = headerEnd >= PREFIX_BYTES - SIZE_BYTES && headerEnd <= frame.length
   if (!isWhole || crc32c(frame, 4, headerEnd) !== frame.readUInt32BE(0))
-    throw new CorruptionError('a frame of another broker', 0, 'its checksum is wrong')
+    throw new CorruptionError('a frame from another broker', 0, 'its checksum does not match')
   return {
     kind: frame[8] as FrameKind,
     reader: new Reader(frame, PREFIX_BYTES - SIZE_BYTES, headerEnd),
@@ -312,7 +312,11 @@ function readMessage(reader: Reader): RaftMessage {
     case 'timeout now':
       return { type, from, to, term, voters }
     default:
-      throw new CorruptionError('a frame of another broker', reader.position, 'a message has an unknown type')
+      throw new CorruptionError(
+        'a frame from another broker',
+        reader.position,
+        'a message has an unknown type',
+      )
   }
 }
 

@@ -56,14 +56,14 @@ export class PeerHandshake {
     if (answer) return void this.#turnAway(answer)
     const frame = openFrame(bytes)
     if (!this.#expected) {
-      if (frame.kind !== FrameKind.HELLO) throw new Error('the connection does not begin with a greeting')
+      if (frame.kind !== FrameKind.HELLO) throw new Error('the connection did not start with a handshake')
       this.#greet(frame)
       return undefined
     }
-    if (frame.kind !== FrameKind.PROOF) throw new Error('the proof of the secret is missing')
+    if (frame.kind !== FrameKind.PROOF) throw new Error('the proof of the cluster secret is missing')
     const { proof } = decodeFrom(frame.reader, Proof, 0)
     if (this.#needsProof && !isSameProof(proof, this.#expected.proof))
-      throw new Error('the proof of the secret is wrong')
+      throw new Error('the proof of the cluster secret is wrong')
     const { claim } = this.#expected
     if (this.#isForeign) {
       this.#options.own.admission.recordForeign(claim)
@@ -80,7 +80,7 @@ export class PeerHandshake {
   #turnAway(answer: Buffer[]): void {
     if (++this.#misdirectedRequests > STRAY_REQUESTS_MAX) throw new Error(MISDIRECTED_CLIENT_TEXT)
     const { host } = this.#connection.remote
-    const text = `a client of Kafka at ${host} is refused: ${MISDIRECTED_CLIENT_TEXT}`
+    const text = `rejected a Kafka client at ${host}: ${MISDIRECTED_CLIENT_TEXT}`
     this.#options.logger.limited(`peer from ${host}`, { event: 'peer-refused', host }, text)
     this.#connection.send(answer)
   }
@@ -133,7 +133,7 @@ export class PeerHandshake {
       else this.#connection.end()
       if (hello.processId === own.processId) return
       const fields = { event: 'peer-refused', peer: hello.nodeId, reason: refusal }
-      logger.limited(`peer ${hello.nodeId}`, fields, `node ${hello.nodeId} is refused: ${refusal}`)
+      logger.limited(`peer ${hello.nodeId}`, fields, `rejected node ${hello.nodeId}: ${refusal}`)
       return
     }
     this.#expected = { claim: { ...hello, clusterId }, proof: expected }
@@ -141,12 +141,12 @@ export class PeerHandshake {
 
   #refusalOf(hello: DecodedHello): string | null {
     const { own } = this.#options
-    if (hello.processId === own.processId) return 'a broker needs no connection to itself'
+    if (hello.processId === own.processId) return 'a broker does not connect to itself'
     const misfit = own.admission.refusalOf(hello) ?? validatePeerLevels(hello, own.levels())
     if (misfit !== null) return misfit
     const known = this.#processAt(hello.nodeId) ?? hello.processId
     if (hello.nodeId === own.nodeId || known !== hello.processId)
-      return `two brokers have the node.id ${hello.nodeId}`
+      return `two brokers have the same node.id ${hello.nodeId}`
     return this.#distrustOf(hello)
   }
 
@@ -156,11 +156,11 @@ export class PeerHandshake {
     const { host } = this.#connection.remote
     const subject = this.#connection.certificateSubject
     if (own.secret === null && subject !== undefined && !this.#isTrusted)
-      return `its certificate (${subject}) could be that of a client: add its user to super.users, or set loggerhead.cluster.secret on all nodes`
+      return `its certificate (${subject}) could belong to a client: add its user to super.users, or set loggerhead.cluster.secret on all nodes`
     if (own.secret === null && !this.#isTrusted && !isLoopbackIp(host))
-      return 'brokers on other machines need the same loggerhead.cluster.secret on all nodes'
+      return 'brokers on different machines require the same loggerhead.cluster.secret on all nodes'
     if (!hello.hasSecret && this.#needsProof)
-      return 'it has a certificate, but no loggerhead.cluster.secret: set the same one on all nodes, or on none'
+      return 'it has a certificate, but no loggerhead.cluster.secret: set the same secret on all nodes, or on none'
     return null
   }
 }
@@ -170,5 +170,5 @@ function requireOwnProtocol({ reader }: PeerFrame): void {
   const version = reader.buffer.readInt16BE(reader.position)
   if (version === PROTOCOL_VERSION) return
   const age = version < PROTOCOL_VERSION ? 'old' : 'new'
-  throw new Error(`its version of Loggerhead is too ${age}: start the same version on both brokers`)
+  throw new Error(`its version of Loggerhead is too ${age}: run the same version on both brokers`)
 }

@@ -23,9 +23,9 @@ export function validatePeerLevels(broker: PeerLevels, other: PeerLevels): strin
   const { oldestLevel: oldest, newestLevel: newest } = broker
   if (level > newest || other.oldestLevel > newest) {
     const needed = Math.max(level, other.oldestLevel)
-    return `its version of Loggerhead is too old: it supports feature levels up to ${newest}, and the cluster needs ${needed}. Start a newer version, as on the other brokers`
+    return `its version of Loggerhead is too old: it supports feature levels up to ${newest}, but the cluster requires ${needed}. Upgrade it to the version that the other brokers run`
   }
   if (level > 0 && level < oldest)
-    return `its version of Loggerhead is too new: it supports feature levels from ${oldest} on, and the cluster has ${level}. Start a version that supports both levels, and run: loggerhead cluster upgrade. Then start the new one`
+    return `its version of Loggerhead is too new: it supports feature level ${oldest} and later, but the cluster is at ${level}. Start a version that supports both levels, and run: loggerhead cluster upgrade. Then start the new version`
   return null
 }

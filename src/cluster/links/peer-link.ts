@@ -46,7 +46,7 @@ export const REDIAL_MS_MAX = 500
  * them needs up to three round trips.
  */
 export const HANDSHAKE_TIMEOUTS = 4
-const NO_ANSWER = 'it does not answer'
+const NO_ANSWER = 'it does not respond'
 const HEARTBEAT = encodeFrame(FrameKind.HEARTBEAT, () => {})
 
 /** This broker, as it presents itself to others. */
@@ -373,8 +373,8 @@ export class PeerLink {
   #problemWith(welcome: Welcomed, greeting: Greeting): string | null {
     const { own, nodeId } = this.#options
     // The name of another broker may lead here for a while, if this one has taken over its IP address.
-    if (welcome.processId === own.processId) return 'this is the same broker'
-    if (nodeId !== null && welcome.nodeId !== nodeId) return `node ${welcome.nodeId} answers there`
+    if (welcome.processId === own.processId) return 'the address belongs to this broker'
+    if (nodeId !== null && welcome.nodeId !== nodeId) return `the address belongs to node ${welcome.nodeId}`
     return validateProof(own, greeting, welcome)
   }
 
@@ -417,7 +417,7 @@ function validateProof(own: OwnIdentity, greeting: Greeting, welcome: Welcomed):
   if (!needsProof(own, greeting.binding !== undefined)) return null
   const text = textOf(own, greeting, welcome)
   if (isSameProof(welcome.proof, proofOf(own.secret, { ...text, role: 'acceptor' }))) return null
-  const reason = 'it has another loggerhead.cluster.secret'
+  const reason = 'it has a different loggerhead.cluster.secret'
   if (!text.binding || welcome.proof.length === 0) return reason
-  return welcome.bindsProof ? `${reason}, or a proxy between the nodes ends TLS` : UNBOUND_PROOF
+  return welcome.bindsProof ? `${reason}, or a proxy between the nodes terminates TLS` : UNBOUND_PROOF
 }

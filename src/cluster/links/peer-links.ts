@@ -523,14 +523,14 @@ export class PeerLinks {
       }
       const { host } = connection.remote
       const fields = { event: 'peer-refused', host, error: String(error) }
-      this.#options.logger.limited(`peer from ${host}`, fields, `closing a connection of ${host}: ${error}`)
+      this.#options.logger.limited(`peer from ${host}`, fields, `closing a connection from ${host}: ${error}`)
       connection.destroy()
     }
   }
 
   #welcome(nodeId: number, connection: Connection, number: number): Peer {
     const peer = this.#peerOf(nodeId)
-    if (number < peer.incomingNumber) throw new Error(`node ${nodeId} has opened a newer one meanwhile`)
+    if (number < peer.incomingNumber) throw new Error(`node ${nodeId} has since opened a newer connection`)
     peer.incoming?.destroy()
     peer.incoming = connection
     peer.incomingNumber = number

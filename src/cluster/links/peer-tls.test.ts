@@ -166,14 +166,14 @@ test('brokers with certificates of the same authority need no secret', async () 
   expect(await dial(side, side)).toBe('connected')
   const plain = { secret: null, tls: null }
   expect(await dial(plain, plain)).toMatch(
-    /^brokers on other machines need the same loggerhead.cluster.secret/,
+    /^brokers on different machines require the same loggerhead.cluster.secret/,
   )
 })
 
 test('a broker with a certificate of another authority is refused, and so is one without', async () => {
   const side = { secret: 's', tls: tlsWith(ours) }
   expect(await dial({ secret: 's', tls: tlsWith(foreign) }, side)).toBe(
-    'it does not accept the certificate of this client',
+    "it rejected this client's certificate",
   )
   expect(await dial(side, { secret: 's', tls: tlsWith(foreign) })).toMatch(/certificate/)
   expect(await dial({ secret: 's', tls: null }, side)).toBe('the connection was closed')
@@ -186,7 +186,7 @@ test('brokers that have a secret besides their certificates need both', async ()
     /^it has a certificate, but no logg/,
   )
   expect(await dial({ secret: 's', tls }, { secret: null, tls })).toBe(
-    'it has another loggerhead.cluster.secret',
+    'it has a different loggerhead.cluster.secret',
   )
 })
 
@@ -195,12 +195,12 @@ test('where the settings promise a login, a certificate never replaces the secre
   const intruder = { secret: null, tls: tlsWith(ours, { isOptional: true }) }
   expect(await dial({ secret: 's', tls }, { secret: 's', tls })).toBe('connected')
   expect(await dial(intruder, { secret: 's', tls })).toMatch(/^it has a certificate, but no logg/)
-  expect(await dial({ secret: 's', tls }, intruder)).toBe('it has another loggerhead.cluster.secret')
+  expect(await dial({ secret: 's', tls }, intruder)).toBe('it has a different loggerhead.cluster.secret')
 })
 
 test('a certificate that could be that of a client never replaces the secret', async () => {
   const tls = { ...tlsWith(ours, { isOptional: true }), isBroker: () => false }
-  expect(await dial({ secret: null, tls }, { secret: null, tls })).toMatch(/could be that of a client/)
+  expect(await dial({ secret: null, tls }, { secret: null, tls })).toMatch(/could belong to a client/)
   expect(await dial({ secret: null, tls }, { secret: 's', tls })).toMatch(
     /^it has a certificate, but no logg/,
   )
@@ -209,7 +209,7 @@ test('a certificate that could be that of a client never replaces the secret', a
 
 test('a stranger does not choose the address of a broker that has none yet', async () => {
   const side = { secret: 's', tls: null, address: { host: '', port: 1 } }
-  expect(await dial({ secret: 'x', tls: null }, side)).toBe('it has another loggerhead.cluster.secret')
+  expect(await dial({ secret: 'x', tls: null }, side)).toBe('it has a different loggerhead.cluster.secret')
   expect(side.address.host).toBe('')
   expect(await dial({ secret: 's', tls: null }, side)).toBe('connected')
   expect(side.address.host).toBe('127.0.0.1')
@@ -224,7 +224,9 @@ test('while a cluster changes over, brokers with and without TLS reach each othe
   expect(await dial(changing, changing)).toBe('connected')
   expect(await dial(changing, after)).toBe('connected')
   expect(await dial(after, changing)).toBe('connected')
-  expect(await dial({ secret: 'x', tls: null }, changing)).toBe('it has another loggerhead.cluster.secret')
+  expect(await dial({ secret: 'x', tls: null }, changing)).toBe(
+    'it has a different loggerhead.cluster.secret',
+  )
 })
 
 test('with TLS, the beginning of a frame is a sign of life', async () => {
@@ -270,7 +272,7 @@ const relay = (strips: boolean) => (port: number) =>
 
 const managed: Side = { secret: 's', tls: clusterTls() }
 const files: Side = { secret: 's', tls: tlsWith(ours) }
-const RELAYED = 'it has another loggerhead.cluster.secret, or a proxy between the nodes ends TLS'
+const RELAYED = 'it has a different loggerhead.cluster.secret, or a proxy between the nodes terminates TLS'
 
 test.each([
   ['the source cluster', managed, false, RELAYED],
@@ -302,12 +304,14 @@ test('with the source cluster, only the secret counts, even while TLS is optiona
   const changing = { secret: 's', tls: clusterTls(ours, { isOptional: true }) }
   expect(await dial(changing, { ...changing, secret: 'x' })).toBe(RELAYED)
   expect(await dial({ ...files, secret: null }, changing)).not.toBe('connected')
-  expect(await dial(changing, { ...files, secret: null })).toBe('it has another loggerhead.cluster.secret')
+  expect(await dial(changing, { ...files, secret: null })).toBe(
+    'it has a different loggerhead.cluster.secret',
+  )
 })
 
 test('a node that has changed its links too early names the remedy', async () => {
   expect(await dial(managed, { secret: 's', tls: null })).toMatch(
-    /no TLS yet, set loggerhead.cluster.tls.optional/,
+    /not use TLS yet, set loggerhead.cluster.tls.optional/,
   )
   expect(await dial(managed, files)).toMatch(/keep the key store, and set loggerhead.cluster.tls.optional/)
 })
@@ -329,5 +333,5 @@ test('a seed cannot pass for the asking broker by repeating its greeting', async
       onMisfit: resolve,
     })
   })
-  expect(result).toBe('this is the same broker')
+  expect(result).toBe('the address belongs to this broker')
 })

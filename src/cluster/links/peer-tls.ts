@@ -25,7 +25,8 @@ export function needsProof(
   return !isEncrypted || (own.secret !== null && own.tls?.isOptional === false)
 }
 
-export const UNBOUND_PROOF = 'its runtime cannot bind the proof of the secret to TLS: use Node on all brokers'
+export const UNBOUND_PROOF =
+  'its runtime cannot bind the proof of the cluster secret to TLS: use Node on all brokers'
 
 /**
  * Returns the channel binding that both proofs on a link cover. It is empty in a runtime that has none, which
@@ -33,16 +34,22 @@ export const UNBOUND_PROOF = 'its runtime cannot bind the proof of the secret to
  */
 export function bindingFor(tls: PeerTls | null, binding: Buffer | undefined): Buffer | undefined {
   if (binding?.length === 0 && tls?.client.acceptsAnyCertificate)
-    throw new Error('this runtime cannot bind the proof of the secret to TLS: use Node, or a key store')
+    throw new Error(
+      'this runtime cannot bind the proof of the cluster secret to TLS: use Node, or configure a key store',
+    )
   return binding?.length ? binding : undefined
 }
 
 /** Returns why a link has failed, with the remedy if this broker may have changed its links before others. */
 export function explainFailure(error: NodeJS.ErrnoException, tls: PeerTls | null): string {
   const problem = error instanceof TlsError ? error.problem : undefined
-  const remedy = 'set loggerhead.cluster.tls.optional=true on this node until all nodes have changed'
-  if (problem === 'no-tls' && !tls?.isOptional) return `${error.message}. If it has no TLS yet, ${remedy}`
+  const remedy = 'set loggerhead.cluster.tls.optional=true on this node until all nodes have switched'
+  if (problem === 'no-tls' && !tls?.isOptional)
+    return `${error.message}. If it does not use TLS yet, ${remedy}`
   if (problem === 'refused-certificate' && tls?.client.acceptsAnyCertificate)
-    return `${error.message}. If its links still use files, keep the key store, and ${remedy}`
+    return (
+      `${error.message}. If it still uses certificate files for connections between nodes, keep the key ` +
+      `store, and ${remedy}`
+    )
   return error.message
 }

@@ -125,7 +125,7 @@ export class Peers {
   ): Promise<Output> {
     const nodeId = this.#metadata.controllerId()
     if (nodeId < 0)
-      throw new CallError('NOT_CONTROLLER', 'the cluster has no controller at the moment', 'not-applied')
+      throw new CallError('NOT_CONTROLLER', 'the cluster currently has no controller', 'not-applied')
     if (nodeId === this.#nodeId) return this.#callSelf(method, input, options)
     const response = await this.#send(nodeId, method, input, options)
     // A feature's refusal, such as "the user exists", also tells the caller something about the metadata.

@@ -119,7 +119,7 @@ export class RpcTransport {
       resendUntil: now + Math.min(timeoutMs, RESEND_MS + transferMsOf(request)),
       sentAt: now,
       expiresAt: now,
-      timer: clock.after(timeoutMs, () => this.#fail(id, 'did not answer', CallTimeoutError), 'forwarded'),
+      timer: clock.after(timeoutMs, () => this.#fail(id, 'did not respond', CallTimeoutError), 'forwarded'),
     }
     this.#pending.set(id, pending)
     this.#send(id, pending)
@@ -201,7 +201,7 @@ export class RpcTransport {
     else if (readAt < pending.resendUntil) this.#send(id, pending)
     else {
       // It was not served, but `not-applied` would make the router send it again; see RESEND_MS.
-      const text = `the request has reached node ${nodeId} too late`
+      const text = `the request reached node ${nodeId} too late`
       this.#take(id)!.promise.reject(new CallError('REQUEST_TIMED_OUT', text, 'unknown'))
     }
   }
@@ -216,7 +216,7 @@ export class RpcTransport {
   #fail(id: number, reason: string, Failure = CallError): void {
     const pending = this.#take(id)
     if (!pending) return
-    const text = `node ${pending.nodeId} ${reason}; the request may have been carried out`
+    const text = `node ${pending.nodeId} ${reason}; the request may have been applied`
     pending.promise.reject(new Failure('REQUEST_TIMED_OUT', text, 'unknown'))
   }
 }

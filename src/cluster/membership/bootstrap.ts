@@ -74,13 +74,13 @@ export function decideBootstrap(
   if ([...others.values()].some(({ voters }) => voters !== null && voters.members.length > 0))
     return { type: 'wait', reason: 'waiting to be added to the cluster' }
   if (own.hasLostMetadata || [...others.values()].some(({ voters }) => voters !== null))
-    return { type: 'wait', reason: 'waiting for a node that has the metadata of the cluster' }
+    return { type: 'wait', reason: 'waiting for a node that has the cluster metadata' }
   if (missing.length > 0) return { type: 'wait', reason: `waiting for ${missing.join(' and ')}` }
   if (!own.founders.includes(own.nodeId))
-    return { type: 'wait', reason: 'waiting for the first voters to found the cluster' }
+    return { type: 'wait', reason: 'waiting for the initial voters to create the cluster' }
   const founder = Math.min(...own.founders)
   if (founder !== own.nodeId)
-    return { type: 'wait', reason: `waiting for node ${founder} to found the cluster` }
+    return { type: 'wait', reason: `waiting for node ${founder} to create the cluster` }
   const all = own.founders.toSorted((a, b) => a - b).map(id => (id === own.nodeId ? own : others.get(id)!))
   const members = all.map(({ replica }) => replica)
   const clusterLevel = Math.min(...all.map(({ newestLevel }) => newestLevel))

@@ -153,7 +153,7 @@ export class BrokerRegistrar {
     const { metadata, nodeId, logger, change } = this.#options
     const own = new Map([[nodeId, this.image]])
     await change(() => registerBrokers(metadata, own)).catch(error => {
-      const text = `the metadata still has the old addresses of this broker: ${String(error)}`
+      const text = `the metadata still lists this broker's old addresses: ${String(error)}`
       logger.warn({ event: 'registration-failed', error: String(error) }, text)
     })
   }

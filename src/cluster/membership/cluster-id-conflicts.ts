@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { ConflictingNode } from '../links/peer-admission.ts'
 
 export const ID_CONFLICT_REMEDY =
-  'Clients cannot tell the two clusters apart, and may have written to both. Stop the nodes of the wrong cluster, but do not delete their folders: see "Two clusters with the same id" in docs/reference/failures.md'
+  'Clients cannot tell the two clusters apart, and may have written to both. Stop the nodes of the wrong cluster, but do not delete their data directories: see "Two clusters with the same id" in docs/reference/failures.md'
 
 /** A node that is refused tries again twice a second. After this time without an attempt, it is gone. */
 const GONE_MS = 5_000
@@ -55,5 +55,5 @@ export function idConflictText({ nodeId, clusterUuid }: ConflictingNode): string
 }
 
 function describe(twins: readonly ConflictingNode[]): string {
-  return `another cluster with the same id runs on ${twins.map(idConflictText).join(', ')}. ${ID_CONFLICT_REMEDY}`
+  return `another cluster with the same id is running on ${twins.map(idConflictText).join(', ')}. ${ID_CONFLICT_REMEDY}`
 }

@@ -12,7 +12,7 @@ import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from '../met
 import { MOUNT_SOURCE } from '../metadata/tier-table.ts'
 
 export const LACKS_OBJECT_STORE =
-  'this node lacks the store of the cluster, so it leaves tiered partitions to other replicas, and takes no snapshots while it is the controller. Give it the remote.log.storage.system.enable, loggerhead.remote.url and loggerhead.remote.endpoint of the others'
+  "this node is not configured with the cluster's object store, so it leaves tiered partitions to other replicas, and takes no snapshots while it is the controller. Set remote.log.storage.system.enable, loggerhead.remote.url and loggerhead.remote.endpoint as on the other nodes"
 
 /** Returns some registrations, followed by the changes that mark the brokers which lack the store then. */
 export function withObjectStoreMarks(

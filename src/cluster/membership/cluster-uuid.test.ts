@@ -251,7 +251,7 @@ describe('the folder of node 2', () => {
         /belongs to node 2, but node.id is 3. Start node 3 with its own/,
       )
       await site.edit(3, 'node.id=2', 'node.id=3')
-      await expect(site.start(3)).rejects.toThrow('/data is a copy of the folder of node 2')
+      await expect(site.start(3)).rejects.toThrow('/data is a copy of the directory of node 2')
 
       await site.putAside([3])
       await site.start(3)
@@ -341,7 +341,7 @@ describe('after a forced recovery', () => {
       expect(NODES.map(site.topicsOf)).toEqual([['x', 'y'], ['x'], ['x']])
 
       await site.stop([1])
-      expect(await site.refusalOf(1)).toContain('If this folder is the right one, stop those nodes')
+      expect(await site.refusalOf(1)).toContain('If this directory is the right one, stop those nodes')
       await site.putAside([2, 3])
       await site.startAll()
       expect(site.topicsOf(3)).toEqual(['x', 'y'])

@@ -67,7 +67,7 @@ export function requireOwnFolders({
     const copy = directories.find(({ directoryId }) => presentDirectories.includes(directoryId))
     if (!copy) continue
     throw new DataFolderError(
-      `${copy.root} is a copy of the folder of node ${otherId} (directory.id=${copy.directoryId}). Start node ${nodeId} with its own folder or with an empty one (log.dirs).`,
+      `${copy.root} is a copy of the directory of node ${otherId} (directory.id=${copy.directoryId}). Start node ${nodeId} with its own directory or an empty one (log.dirs).`,
     )
   }
 }

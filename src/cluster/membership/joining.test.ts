@@ -292,20 +292,24 @@ describe('one line explains, and nothing changes, if a new broker has', () => {
     [
       'a wrong secret',
       { 'loggerhead.cluster.secret': 'wrong' },
-      /broker-1:9093 cannot be reached: it has another loggerhead.cluster.secret/,
+      /broker-1:9093 cannot be reached: it has a different loggerhead.cluster.secret/,
     ],
     [
       'the id of another cluster',
       { 'loggerhead.cluster.id': 'other' },
       /cannot be reached: it belongs to cluster /,
     ],
-    ['the node.id of a running one', { 'node.id': 2 }, /cannot be reached: two brokers have the node.id 2/],
+    [
+      'the node.id of a running one',
+      { 'node.id': 2 },
+      /cannot be reached: two brokers have the same node.id 2/,
+    ],
     [
       'a seed that refuses connections',
       seeded('broker-1:9999'),
       /broker-1:9999 cannot be reached: ECONNREFUSED. A seed must be the controller listener/,
     ],
-    ['a seed that hangs', seeded('hung:9093'), /hung:9093 cannot be reached: it does not answer/],
+    ['a seed that hangs', seeded('hung:9093'), /hung:9093 cannot be reached: it does not respond/],
   ]
   test.each(cases)('%s', (_, settings, line) =>
     SimulatedCluster.play(async cluster => {
@@ -354,7 +358,7 @@ test('a single broker does not join another cluster with its data', () =>
     }
     await (await cluster.start(4, alone)).close()
     await expect(cluster.start(4)).rejects.toThrow(
-      'has the data of a single broker, which cannot join another cluster',
+      'contains the data of a single broker, which cannot join another cluster',
     )
     await cluster.start(4, alone)
   }))

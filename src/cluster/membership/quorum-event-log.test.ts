@@ -55,7 +55,7 @@ test('partitions that get no leader are a warning, unless they were deleted', as
   lose()
   leaders.claim(claim(partitions[0]!, 3, 2))
   await clock.advance(60_000)
-  expect(lines).toEqual(['warn leaders-lost: node 2 led 3 partitions; 1 of them without a leader now'])
+  expect(lines).toEqual(['warn leaders-lost: node 2 led 3 partitions; 1 of them now without a leader'])
 })
 
 test('a node that is not the controller leaves that line to the controller', async () => {
@@ -74,7 +74,7 @@ test('a missing controller is reported once, and the next one as well', async ()
   leaders.claim(claim(METADATA_LOG, 3, 2))
   await clock.advance(60_000)
   expect(lines).toEqual([
-    'warn no-controller: there is no controller: this node reaches 1 of 3 voters, and a majority is needed',
+    'warn no-controller: there is no controller: this node can reach 1 of 3 voters, but a majority is required',
     'info controller: node 3 is the controller',
   ])
 })
@@ -84,7 +84,7 @@ test('if a majority can be reached but elects no controller, the log names the r
   state.reached = 3
   leaders.forget(1)
   await clock.advance(60_000)
-  expect(lines).toEqual([expect.stringMatching(/reaches 3 of 3 voters, .* see loggerhead cluster recover/)])
+  expect(lines).toEqual([expect.stringMatching(/can reach 3 of 3 voters, .* see loggerhead cluster recover/)])
 })
 
 test('a cluster that is not founded within seconds says what it waits for', async () => {
@@ -92,11 +92,11 @@ test('a cluster that is not founded within seconds says what it waits for', asyn
   events.waitsFor('waiting for node 2 and node 3')
   events.waitsFor('waiting for node 3')
   await clock.advance(60_000)
-  events.waitsFor('waiting for node 1 to found the cluster')
+  events.waitsFor('waiting for node 1 to create the cluster')
   events.waitsFor(undefined)
   expect(lines).toEqual([
     'info cluster-waits: waiting for node 3',
-    'info cluster-waits: waiting for node 1 to found the cluster',
+    'info cluster-waits: waiting for node 1 to create the cluster',
   ])
 })
 

@@ -59,14 +59,16 @@ export class QuorumEventLog {
   get obstacle(): string {
     if (this.removal) return this.removal
     if (this.#waitsFor !== undefined && !this.#options.hasJoined()) return this.#waitsFor
-    return this.#controllerId === undefined ? this.#outage.text : 'this node catches up with the controller'
+    return this.#controllerId === undefined
+      ? this.#outage.text
+      : 'this node is catching up with the controller'
   }
 
   /** The text for the operator if this node was removed. Otherwise undefined. */
   get removal(): string | undefined {
     const { nodeId, isRemoved } = this.#options
     if (!isRemoved(nodeId)) return undefined
-    return `node ${nodeId} was removed from the cluster. Stop it, or let it join again: loggerhead cluster remove --cancel ${nodeId}`
+    return `node ${nodeId} was removed from the cluster. Stop it, or let it rejoin: loggerhead cluster remove --cancel ${nodeId}`
   }
 
   /** Called when the metadata has changed. Right after a start, it may have a removal that is long over. */
@@ -93,7 +95,7 @@ export class QuorumEventLog {
       if (!identity.topicId.equals(METADATA_LOG.topicId)) partitions.add(log.folder)
     const metadata = partitions.count < needed.length
     const groups = [metadata && 'the metadata', partitions.count > 0 && partitions].filter(Boolean)
-    const text = `stopping this node takes the majority away from ${groups.join(' and from ')}. Writes fail there until it is back, or others have caught up. Keep its folder: it may have the only copy of some records`
+    const text = `stopping this node leaves ${groups.join(' and ')} without a majority. Writes to them will fail until it is back or other replicas have caught up. Keep its data directory: it may hold the only copy of some records`
     this.#options.logger.warn({ event: 'stop-loses-majority', metadata, partitions: partitions.count }, text)
   }
 
@@ -135,7 +137,7 @@ export class QuorumEventLog {
     const fields = { event: 'leaders-lost', peer: node, partitions, leaderless }
     const led = `node ${node} led ${partitions === 1 ? '1 partition' : `${partitions} partitions`}`
     if (leaderless === 0) logger.info(fields, `${led}; other nodes have taken over`)
-    else logger.warn(fields, `${led}; ${leaderless} of them without a leader now`)
+    else logger.warn(fields, `${led}; ${leaderless} of them now without a leader`)
   }
 
   get #controllerId(): number | undefined {
@@ -146,9 +148,9 @@ export class QuorumEventLog {
     const { reached, all } = this.#options.reach()
     const obstacle =
       reached * 2 > all
-        ? `but they have not elected one. ${reached < all ? 'Start the others, which may have the only good copy. ' : ''}If most voters have lost their folders, see loggerhead cluster recover --help`
-        : 'and a majority is needed'
-    const text = `there is no controller: this node reaches ${reached} of ${all} voters, ${obstacle}`
+        ? `but they have not elected one. ${reached < all ? 'Start the other voters, which may hold the only good copy. ' : ''}If most voters have lost their data directories, see loggerhead cluster recover --help`
+        : 'but a majority is required'
+    const text = `there is no controller: this node can reach ${reached} of ${all} voters, ${obstacle}`
     return { text, reached, all }
   }
 

@@ -84,7 +84,7 @@ export function followRecovery(
 ): Promise<RecoveredQuorum | undefined> {
   const { root, identity } = folder
   const refusal = (text: string) =>
-    new DataFolderError(`${root} ${text}. Put it aside, and start its broker with an empty folder.`)
+    new DataFolderError(`${root} ${text}. Move it aside, and start its broker with an empty directory.`)
   return changeQuorum(folder, async (state, voters) => {
     if (identity.clusterUuid === point.clusterUuid) return undefined
     if (identity.clusterUuid !== point.formerUuid)

@@ -116,7 +116,7 @@ test('an observer notices that all voters were restored, and the cluster is reco
     for (const id of voters) restoreSnapshot(cluster.hosts.get(id)!, snapshots[id - 1]!)
     for (const id of voters) cluster.start(id).catch(() => {})
     await cluster.pause(2_000)
-    expect(lines.filter(line => line.includes('is an older copy: node 4 has seen'))).toHaveLength(3)
+    expect(lines.filter(line => line.includes('is an outdated copy: node 4 has seen'))).toHaveLength(3)
     for (const id of voters) cluster.hosts.get(id)!.loseDisk()
     cluster.hosts.get(4)!.kill()
     await recoverFolder(cluster.hosts.get(4)!, '/data')

@@ -147,7 +147,7 @@ export class RollbackDetector {
 
   /** Notes that a directory has gone back, according to another broker. */
   report(directory: LogDirectory, witness: number, generation = 0): void {
-    const text = `${directory.root} is an older copy: node ${witness} has seen a newer state of it. Its replicas do not vote until they have been filled again`
+    const text = `${directory.root} is an outdated copy: node ${witness} has seen a newer state of it. Its replicas will not vote until they have been rebuilt`
     this.#options.logger.warn(
       { event: 'log-dir-rolled-back', directory: directory.root, peer: witness },
       text,

@@ -123,7 +123,7 @@ test('a build that is too old for the cluster does not start, and changes no fil
     const changed: string[] = []
     cluster.hosts.get(3)!.beforeChange = path => changed.push(path)
     cluster.levels = OWN_LEVELS
-    await expect(cluster.start(3)).rejects.toThrow(/too old.* newer version/)
+    await expect(cluster.start(3)).rejects.toThrow(/too old.* Upgrade it/)
     expect(changed.filter(path => path !== '/data')).toEqual([])
   }))
 
@@ -133,7 +133,7 @@ test('a broker that was down when the level was raised learns it from the others
     await stop(cluster, 3)
     expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({ errorCode: ErrorCode.NONE })
     cluster.levels = OWN_LEVELS
-    await expect(cluster.start(3)).rejects.toThrow(/cannot join.* too old.* newer version/)
+    await expect(cluster.start(3)).rejects.toThrow(/cannot join.* too old.* Upgrade it/)
     cluster.hosts.get(3)!.kill()
     cluster.levels = NEXT_BUILD
     await cluster.start(3)

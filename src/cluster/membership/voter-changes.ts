@@ -48,19 +48,25 @@ export class VoterChanges {
       // Kafka's procedure is to start a controller, and then to add it. Ours may have been faster.
       const isRunning = voters().nameOf(nodeId) !== undefined
       if (this.votes(nodeId) && isRunning && voters().chosen.length === 0) return []
-      if (this.votes(nodeId)) throw new KafkaError('DUPLICATE_VOTER', `node ${nodeId} votes already`)
+      if (this.votes(nodeId)) throw new KafkaError('DUPLICATE_VOTER', `node ${nodeId} is already a voter`)
       const node = metadata.findBroker(nodeId)
       if (!node || !isRunning)
         throw refusal(
           `node ${nodeId} is not running. Start it first, with controller.quorum.bootstrap.servers.`,
         )
       if (!hasRole(node, NodeRole.CONTROLLER))
-        throw refusal(`node ${nodeId} never votes, because its process.roles lacks controller`)
+        throw refusal(
+          `node ${nodeId} cannot be a voter, because its process.roles does not include controller`,
+        )
       if (!this.#owns(nodeId, directoryId))
         throw refusal(`node ${nodeId} has no log directory with the id ${directoryId}`)
       return [this.choose([...voters().wanted, nodeId])]
     })
-    await this.until(() => this.votes(nodeId), timeoutMs, `node ${nodeId} votes as soon as it has caught up`)
+    await this.until(
+      () => this.votes(nodeId),
+      timeoutMs,
+      `node ${nodeId} will become a voter as soon as it has caught up`,
+    )
   }
 
   /** Lets a voter only observe, and resolves when it does. `directoryId` is as for `add`. */
@@ -70,7 +76,7 @@ export class VoterChanges {
       const isNamed = (one: ReplicaImage) =>
         one.nodeId === nodeId && (one.directoryId === directoryId || this.#owns(nodeId, directoryId))
       if (!voters().image.voters.some(isNamed))
-        throw new KafkaError('VOTER_NOT_FOUND', `node ${nodeId} does not vote on the metadata`)
+        throw new KafkaError('VOTER_NOT_FOUND', `node ${nodeId} is not a metadata voter`)
       const isRunning = voters().nameOf(nodeId) !== undefined
       const isManual = isRunning || voters().chosen.length > 0
       const rest = voters().wanted.filter(id => id !== nodeId)
@@ -79,7 +85,7 @@ export class VoterChanges {
     await this.until(
       () => !this.votes(nodeId),
       REMOVAL_MS,
-      `node ${nodeId} still votes, and leaves as soon as it can`,
+      `node ${nodeId} is still a voter, and will be removed as soon as possible`,
     )
   }
 
@@ -92,7 +98,7 @@ export class VoterChanges {
     const rest = goal.filter(id => id !== nodeId)
     if (rest.filter(id => voters.nameOf(id) !== undefined).length * 2 <= rest.length)
       throw refusal(
-        `without node ${nodeId}, too few voters on the metadata would be running. Start the others, or add one first.`,
+        `without node ${nodeId}, too few metadata voters would be running. Start the others, or add a voter first.`,
       )
     return [quorumChange(reassign(image, rest, id => voters.directoryOn(id)))]
   }

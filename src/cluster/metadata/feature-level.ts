@@ -39,7 +39,7 @@ export const NEWEST_LEVEL = Math.max(...Object.values(FeatureLevel))
 
 /** Returns the sentence for a user who wants something that needs a higher level than the cluster has. */
 export function levelTooLowText(needed: number, level: number): string {
-  return `This needs feature level ${needed}, and the cluster has ${level}. When all brokers have the new version of Loggerhead, run: loggerhead cluster upgrade`
+  return `This requires feature level ${needed}, but the cluster is at level ${level}. When all brokers run the new version of Loggerhead, run: loggerhead cluster upgrade`
 }
 
 /** The levels that a build supports. */

@@ -28,7 +28,7 @@ export function checkHistory(
     if (directory.followedTo < log.endOffset || log.damage) continue
     logger.warn(
       { event: 'metadata-outdated', directory: directory.root, endOffset: log.endOffset },
-      `the metadata log ends at ${log.endOffset}, but ${directory.root} has seen record ${directory.followedTo}: the latest changes of topics and settings are lost`,
+      `the metadata log ends at ${log.endOffset}, but ${directory.root} has seen record ${directory.followedTo}: the latest changes to topics and settings are lost`,
     )
   }
   holder.catalogue.skipTermsTo(log.identity, newestTerm)
@@ -66,7 +66,7 @@ export async function findMetadataDirectory(
   const [holder, second] = directories.filter(directory => directory.holds(identity))
   if (holder && second) {
     const rest = hasOthers
-      ? '. They belong to two brokers, or one was left out of log.dirs for a while. List only one of them in log.dirs. Keep the other folder if it has partitions with one replica: they are served only while it is the listed one.'
+      ? '. They belong to two brokers, or one was temporarily left out of log.dirs. List only one of them in log.dirs. Keep the other directory if it contains partitions with a single replica: they are served only while it is the listed one.'
       : ', so they belong to two brokers. List only one of them in log.dirs.'
     throw new DataFolderError(`${holder.root} and ${second.root} both contain cluster metadata${rest}`)
   }
@@ -82,7 +82,7 @@ export async function findMetadataDirectory(
   if (used.length === 0 || (hasOthers && used.every(({ metadataIn }) => metadataIn !== undefined)))
     return directories.find(one => !used.includes(one)) ?? directories[0]!
   throw new DataFolderError(
-    `${used[0]!.root} belongs to a broker, but none of log.dirs contains the cluster metadata that lists its topics. Is a folder missing in log.dirs? To begin without the old topics, choose an empty folder.`,
+    `${used[0]!.root} belongs to a broker, but no directory in log.dirs contains the cluster metadata that lists its topics. Check whether a directory is missing from log.dirs. To start without the old topics, choose an empty directory.`,
   )
 }
 

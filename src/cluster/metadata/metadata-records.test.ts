@@ -106,7 +106,7 @@ test.each(CHANGES.filter(change => 'value' in change))('a tombstone removes a $t
 
 test('an unknown type or version is refused, and so is a tombstone of what is never removed', () => {
   const { key } = encodeMetadataChange({ type: 'producerIds', nextProducerId: 1 })
-  expect(() => decodeMetadataChange(Buffer.of(0, 99), null)).toThrow('has records of type 99')
+  expect(() => decodeMetadataChange(Buffer.of(0, 99), null)).toThrow('contains records of type 99')
   expect(() => decodeMetadataChange(key, Buffer.of(0, 1))).toThrow('has version 1 of records of type 3')
   expect(() => decodeMetadataChange(key, null)).toThrow('nextProducerId')
 })

@@ -226,6 +226,6 @@ export function decodeMetadataChange(key: Buffer, value: Buffer | null): Metadat
 
 function tooOld(unknown: string): DataFolderError {
   return new DataFolderError(
-    `the metadata has ${unknown}, which this version of Loggerhead does not know: start a newer version, as before`,
+    `the metadata contains ${unknown}, which this version of Loggerhead does not support: start the newer version that ran here before`,
   )
 }

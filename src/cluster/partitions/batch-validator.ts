@@ -233,7 +233,7 @@ export class BatchValidator {
     needsSteps: boolean,
   ): Promise<Buffer> {
     if (this.#deferredBytes >= DEFERRED_BYTES_MAX)
-      throw new KafkaError('REQUEST_TIMED_OUT', 'too many batches wait for validation: send this one again')
+      throw new KafkaError('REQUEST_TIMED_OUT', 'too many batches are waiting for validation: retry this one')
     const run = async () => {
       budget?.requireLeft(limits)
       if (!needsProcessing(batch, rules)) {
@@ -375,6 +375,7 @@ function requireFits(batchBytes: number, { batchBytesMax }: BatchRules): void {
   throw new LimitError(
     'message.max.bytes',
     'MESSAGE_TOO_LARGE',
-    `the batch has ${batchBytes} bytes after recompression, more than max.message.bytes=${batchBytesMax}`,
+    `the batch is ${batchBytes} bytes after recompression, which exceeds ` +
+      `max.message.bytes=${batchBytesMax}`,
   )
 }

@@ -70,7 +70,7 @@ export class GapRecorder {
       if (!gap) continue
       await this.#records.propose({ topicId, index, baseVersion: record.version, record, gaps: [gap] })
       if (pastGap(this.#metadata.gaps.of(topicId, index), origin) === origin)
-        throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
+        throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition changed concurrently')
       log.onAdvance()
     }
   }
@@ -95,7 +95,7 @@ export class GapRecorder {
           again.push(partition)
           this.#task.countFailure()
           const { folder } = partition.log
-          const text = `the jump in the offsets of ${folder} counts as lag until it can be recorded: ${String(error)}`
+          const text = `the offset jump in ${folder} counts as consumer lag until it can be recorded: ${String(error)}`
           this.#logger.limited('record gaps', { event: 'jump-unrecorded', partition: folder }, text)
         })
       })

@@ -11,7 +11,7 @@ export const LOSS_RECORD = { key: Buffer.from('\0lost'), value: Buffer.alloc(0) 
 export const ACCEPTED_LOSS = 'loggerhead.accepted.loss.offset'
 
 export function describeLoss(topic: string, offset: number): string {
-  return `${topic} lacks records below offset ${offset}. Restore a backup, or go on with what is left: loggerhead config set topic ${topic} ${ACCEPTED_LOSS}=${offset}`
+  return `${topic} is missing records before offset ${offset}. Restore a backup, or continue with the remaining records: loggerhead config set topic ${topic} ${ACCEPTED_LOSS}=${offset}`
 }
 
 const DESCRIBED_MAX = 5

@@ -56,7 +56,7 @@ export class MoveRecorder {
     let isDecided = false
     const decide = () => {
       if (metadataDirectory().isOffline)
-        throw new KafkaError('KAFKA_STORAGE_ERROR', 'the directory of the metadata is offline')
+        throw new KafkaError('KAFKA_STORAGE_ERROR', 'the log directory that holds the metadata is offline')
       const changes = controller.moveReplica(replica, to.directoryId, from.directoryId)
       isDecided = true
       return { changes, result: undefined }

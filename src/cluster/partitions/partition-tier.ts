@@ -88,7 +88,7 @@ export class PartitionTier {
     if (this.isMounted)
       throw new KafkaError(
         'POLICY_VIOLATION',
-        `${topic} is read-only, because it has loggerhead.remote.source`,
+        `${topic} is read-only, because loggerhead.remote.source is set`,
       )
     // A record below the end of the bucket would be skipped with the offsets that the log lacks.
     if (this.isRestoring || log.endOffset < this.uploadStart) throw beingRestored(topic)
@@ -164,7 +164,7 @@ export class PartitionTier {
     const lagging = await this.#records.findLagging(topicId, index, this.#tieredAt)
     if (lagging.length > 0)
       throw new Error(
-        `local retention waits until these brokers have heard from the controller that it is tiered: ${lagging.join(', ')}`,
+        `local retention is paused until these brokers learn from the controller that the partition is tiered: ${lagging.join(', ')}`,
       )
     const { record } = this
     await this.#records.propose({

@@ -161,7 +161,7 @@ test('a consumer gets nothing above the high watermark, and no error below the l
 test('until its first term is durable, a new leader serves nobody', async () => {
   const one = await openOneLog()
   const replica = Replica.alone(1, one.directory, one.log)
-  expect(() => replica.requireServing()).toThrow('does not lead')
+  expect(() => replica.requireServing()).toThrow('is not the leader of')
   const leading = replica.lead()
   expect(() => replica.requireServing()).toThrow(expect.objectContaining({ error: 'NOT_LEADER_OR_FOLLOWER' }))
   await leading

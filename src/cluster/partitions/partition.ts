@@ -260,7 +260,7 @@ export class Partition {
     this.replica.requireServing() // only the leader's state of a producer may refuse or acknowledge a batch
     if (acks === ALL) this.replica.followers?.requireInSync(rules.minInsyncReplicas)
     if (checkBatch(records, 0, records.length, rules) !== records.length) {
-      throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
+      throw new KafkaError('INVALID_RECORD', 'a request must contain exactly one record batch per partition')
     }
     if (this.#appends.isBusy && mayGrow(records, rules)) {
       // It waits in its small form, which is all that its request accounts for.
@@ -378,7 +378,7 @@ export class Partition {
    */
   #requireOpen(batch: Buffer, baseOffset: number): void {
     if (!isTransactional(batch, 0) || this.log.producers.isOpenAt(producerIdOf(batch, 0), baseOffset)) return
-    const text = 'a batch of an earlier transaction has the same sequence'
+    const text = 'a batch from an earlier transaction has the same sequence number'
     throw new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', text)
   }
 

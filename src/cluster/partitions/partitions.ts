@@ -376,7 +376,7 @@ export class Partitions {
     if (!chosen && this.#directories.some(isCordoned)) {
       throw new KafkaError(
         'INVALID_REPLICATION_FACTOR',
-        'Unable to replicate the partition: all log directories that are online are cordoned (cordoned.log.dirs).',
+        'Unable to replicate the partition: all online log directories are cordoned (cordoned.log.dirs).',
       )
     }
     if (!chosen) throw new KafkaError('KAFKA_STORAGE_ERROR', 'every log directory is offline')
@@ -592,5 +592,5 @@ export function logIdentityOf({ topicId, partitions }: TopicImage, index: number
  */
 function refusalOf(topic: string, error: unknown): unknown {
   if (!isSystemError(error)) return error
-  return new KafkaError('KAFKA_STORAGE_ERROR', `a partition of ${topic} cannot be opened: ${error.code}`)
+  return new KafkaError('KAFKA_STORAGE_ERROR', `cannot open a partition of ${topic}: ${error.code}`)
 }

@@ -64,7 +64,7 @@ export class ProduceBudget {
     this.#refusal ??= new LimitError(
       'loggerhead.decompressed.batch.max.bytes',
       'REQUEST_TIMED_OUT',
-      `the request expands too far for loggerhead.decompressed.batch.max.bytes=${outputBytesMax}: send this batch again`,
+      `the decompressed request is too large for loggerhead.decompressed.batch.max.bytes=${outputBytesMax}: retry this batch`,
     )
     throw this.#refusal
   }

@@ -130,7 +130,7 @@ export class ReplicaMoves {
       log.unpin()
     }
     const fields = { event: 'replica-moved', partition: log.folder, from: source.root, to: directory.root }
-    this.#options.logger.info(fields, `${log.folder} was moved to ${directory.root}`)
+    this.#options.logger.info(fields, `moved ${log.folder} to ${directory.root}`)
     await source.removeLog(log.identity).catch(error => this.#reportLeftover(source, log.folder, error))
   }
 
@@ -171,7 +171,7 @@ export class ReplicaMoves {
   #reportLeftover(source: LogDirectory, name: string, error: unknown): void {
     this.#options.logger.warn(
       { event: 'replica-leftover', directory: source.root, partition: name, error: String(error) },
-      `${source.root}/${name} is no longer used; the next start removes it`,
+      `${source.root}/${name} is no longer used; it will be removed at the next startup`,
     )
   }
 
@@ -180,7 +180,7 @@ export class ReplicaMoves {
     const { folder: name, root } = partition.log
     this.#options.logger.error(
       { event: 'replica-move-failed', partition: name, from: root, to: directory.root, error: String(error) },
-      `${name} was not moved to ${directory.root}: ${String(error)}`,
+      `could not move ${name} to ${directory.root}: ${String(error)}`,
     )
   }
 }

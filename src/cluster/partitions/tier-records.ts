@@ -141,7 +141,7 @@ export class TierRecords {
     if (this.#next?.proposals === proposals) this.#next = undefined
     const { peers, clock } = this.#options
     const call = peers.callController(proposeTiersMethod, { proposals }, { timeoutMs: TIMEOUT_MS })
-    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller did not respond')
     try {
       await withTimeout(clock, TIMEOUT_MS, call, late, 'tier-proposal')
     } catch (error) {

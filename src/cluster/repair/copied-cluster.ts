@@ -55,7 +55,7 @@ export function copiedFolderWarning({
   holder,
 }: Pick<OpenMetadata, 'log' | 'holder'>): string | undefined {
   if (!holder.rollback.isCopy || log.replica.jump || log.replica.isReplicated) return undefined
-  return 'the data folder was copied or moved, and its offsets have not jumped. If the original has run since, consumers may skip new records: stop this broker, and run loggerhead repair DIR --copy. After a move, this warning ends with the next start'
+  return 'the data directory was copied or moved, and its offsets have not jumped. If the original has run since then, consumers may skip new records: stop this broker, and run loggerhead repair DIR --copy. If it was only moved, this warning clears at the next startup'
 }
 
 /** Ends the note. If a checkpoint fails, the next start takes the folder for a copy again. */

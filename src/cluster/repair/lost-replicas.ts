@@ -49,7 +49,7 @@ export interface LostReplicasOptions {
 
 const RETRY_MS = 1_000
 const DIVERGED =
-  'has other metadata than the controller. If the voters were restored from older copies, first read "Restored voters" in docs/guides/operations.md'
+  'has metadata that differs from the controller\'s. If the voters were restored from older copies, first read "Restored voters" in docs/guides/operations.md'
 
 export class LostReplicas implements ReplicaFilter {
   readonly #options: LostReplicasOptions
@@ -151,7 +151,7 @@ export class LostReplicas implements ReplicaFilter {
     const directory = this.#directoryOf(log)
     logger.error(
       { event: 'replica-diverged', partition: log.folder, committedEnd: log.committedEnd },
-      `${log.path} has committed records that its leader lacks. Probably another node has voted with an older copy of its folder. This replica is replaced, and its folder is renamed and kept`,
+      `${log.path} contains committed records that its leader lacks. Another node probably voted with an outdated copy of its data directory. This replica will be replaced, and its directory renamed and kept`,
     )
     quorum.replicas.remove(replica)
     directory.markLost(log, { hasDiverged: true })
@@ -220,7 +220,7 @@ export class LostReplicas implements ReplicaFilter {
     const subject = lost.length === 1 ? names[0] : `${names[0]} and ${lost.length - 1} other partitions`
     this.#options.logger.warn(
       { event: 'replicas-lost', count: lost.length, partitions: names.slice(0, 10) },
-      `this node has lost its copy of ${subject}, and gets a new one from the other replicas. If too few of them are left, \`loggerhead cluster health\` says how to go on`,
+      `this node has lost its replica of ${subject}, and will rebuild it from the other replicas. If too few of them remain, run \`loggerhead cluster health\` to see what to do`,
     )
   }
 

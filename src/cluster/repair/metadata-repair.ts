@@ -111,7 +111,7 @@ export class MetadataRepair {
     if (!hasForgotten && !isDamaged(log)) return
     const isEmpty = members.length === 0 && log.endOffset === 0 && !log.damage
     if (!isEmpty && !this.#isSole(members)) {
-      this.#lose(log, log.damage?.message ?? 'it may lack records or votes that it has confirmed')
+      this.#lose(log, log.damage?.message ?? 'it may be missing records or votes that it acknowledged')
       return
     }
     holder.forgive(METADATA_LOG)
@@ -163,14 +163,14 @@ export class MetadataRepair {
     holder.markLost(log)
     if (!this.#isSole(voters.members)) {
       this.#hasGoneBack = true
-      this.#lose(log, 'it is an older copy')
+      this.#lose(log, 'it is an outdated copy')
       this.#task.schedule(INTERVAL_MS)
       return
     }
     // This broker has led the copy alone. With the same voters, the next start would do so again.
     this.#options.quorum.replicas.remove(this.#replica!)
     holder.changeHardState(METADATA_LOG, NO_HARD_STATE).catch(() => {}) // the checkpoint has it too
-    this.stop('is from a time when this node had no others')
+    this.stop('dates from when this node was the only one in its cluster')
   }
 
   /**
@@ -178,7 +178,7 @@ export class MetadataRepair {
    */
   stop(reason: string): void {
     const { holder, onFailure } = this.#options
-    const text = `${holder.root} ${reason}. Start the node again: it then gets the metadata from the others. If the cluster has no controller then, see loggerhead cluster recover --help`
+    const text = `${holder.root} ${reason}. Restart the node, and it will fetch the metadata from the other nodes. If the cluster then has no controller, see loggerhead cluster recover --help`
     const fail = () => onFailure(new DataFolderError(text))
     holder.checkpoint().then(fail, fail)
   }
@@ -205,7 +205,7 @@ export class MetadataRepair {
     quorum.introduceAs(metadataReplicaId(nodeId, this.#nextId))
     logger.warn(
       { event: 'metadata-lost', directory: holder.root, reason },
-      `this node cannot use its copy of the metadata: ${reason}. It gets a new one as soon as the other nodes have a controller. If too few nodes have a whole copy, see loggerhead cluster recover --help`,
+      `this node cannot use its copy of the metadata: ${reason}. It will fetch a new one as soon as the other nodes have a controller. If too few nodes have a complete copy, see loggerhead cluster recover --help`,
     )
   }
 
@@ -217,7 +217,7 @@ export class MetadataRepair {
     this.#loneChecks = others === 1 ? this.#loneChecks + 1 : 0
     const isLone = this.isLost && this.#loneChecks >= LONE_CHECKS
     if (!isLone && (others < 2 || (!this.isLost && others * 2 <= voters.members.length))) return false
-    if (!this.isLost) this.#lose(log, 'it is damaged')
+    if (!this.isLost) this.#lose(log, 'it is corrupt')
     if (!log.isClosed) holder.markLost(log)
     holder.rollback.voterId = this.#nextId
     holder.metadataIn = LOST_DIRECTORY // the next start must not act on old records; see `hasLostMetadata`

@@ -20,7 +20,7 @@ import { repairCopy } from '../../storage/directory/restore-copy.ts'
 
 const META = '/data/meta.properties'
 const CHECKPOINT = 'loggerhead-checkpoint'
-const MOVE_AWAY = /Move loggerhead-checkpoint and the folder journal away/
+const MOVE_AWAY = /Move loggerhead-checkpoint and the directory journal aside/
 const TWO_FOLDERS = { 'log.dirs': '/data,/b' }
 
 /** Returns what a command needs that runs on the folder of broker 2. */
@@ -59,7 +59,10 @@ describe('move the checkpoint and the journal away', () => {
     forgetWhileAnotherLags(async world => {
       remove(world, `/data/${CHECKPOINT}`, '/data/__cluster_metadata-0')
       await followAdviceOnCheckpoint(world)
-      await world.expectRefusal(2, /none of log.dirs contains the cluster metadata.* an empty folder/)
+      await world.expectRefusal(
+        2,
+        /no directory in log.dirs contains the cluster metadata.* an empty directory/,
+      )
       remove(world, '/data')
     }))
 })
@@ -97,7 +100,7 @@ describe('meta.properties', () => {
   test('is missing for good, and the broker gets an empty folder', () =>
     forgetWhileAnotherLags(async world => {
       remove(world, META, `/data/${CHECKPOINT}`, '/data/journal')
-      await world.expectRefusal(2, /choose an empty folder/)
+      await world.expectRefusal(2, /choose an empty directory/)
       remove(world, '/data')
     }))
 })
@@ -200,7 +203,7 @@ describe('a folder that was left out of log.dirs', () => {
       await restartWith(world, '/b')
       await world.stop(2)
       world.ownSettings.clear()
-      await world.expectRefusal(2, /was left out of log.dirs.* Keep the other folder/)
+      await world.expectRefusal(2, /was temporarily left out of log.dirs.* Keep the other directory/)
       for (const [index, topic] of topics.entries()) {
         world.ownSettings.set(2, { 'log.dirs': roots[index] })
         await world.start(2)
@@ -241,7 +244,7 @@ describe('if the metadata has two histories', () => {
     await create('of-3', [3, 2])
     const ends = [world.start(1).then(() => cluster.brokers.get(1)!.failed), cluster.brokers.get(3)!.failed]
     const failure = await Promise.race(ends.map(one => one.catch(error => error)))
-    expect(failure.message).toMatch(/Start the node again.* loggerhead cluster recover --help/)
+    expect(failure.message).toMatch(/Restart the node.* loggerhead cluster recover --help/)
     world.kill(1, 2, 3)
     void world.start(1, 2, 3)
     await world.whenLogged(/no-controller: .* loggerhead cluster recover --help/)

@@ -146,7 +146,7 @@ test('a search by time finds damage too', () =>
     const partition = await DamagedPartition.create(cluster, 5)
     const files = await partition.filesOf(1)
     await partition.flip(1, 0)
-    await expect(partition.on(1).offsetAt(0, 0)).rejects.toThrow('is damaged')
+    await expect(partition.on(1).offsetAt(0, 0)).rejects.toThrow('is corrupt')
     await untilWhole(cluster, partition, files)
   }, NO_SCRUBBER))
 
@@ -186,10 +186,10 @@ test('without a good copy, the brokers say so, remove nothing, and wait calmly',
     for (const id of NODES) expect((await partition.filesOf(id)) === damagedFiles).toBe(true)
     const of = (event: string) => lines.filter(line => line.startsWith(`error ${event}:`))
     expect(of('segment-damaged')).toHaveLength(3)
-    expect(of('segment-damaged')[0]).toMatch(/t-0\/0+10\.log is damaged at .*, in the offsets 13 to 14/)
+    expect(of('segment-damaged')[0]).toMatch(/t-0\/0+10\.log is corrupt at .*, within offsets 13 to 14/)
     expect(of('damage-unrepaired')).toHaveLength(3)
     const broker = cluster.brokers.get(1)!
-    const reason = 'damaged and not repaired yet: t-0'
+    const reason = 'corrupt and not repaired yet: t-0'
     expect(broker.health()).toContainEqual({ name: 'segments', ok: true, reason })
     expect(await broker.metrics()).toContain('loggerhead_logs_damaged 1\n')
 

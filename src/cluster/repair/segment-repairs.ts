@@ -177,7 +177,7 @@ export class SegmentRepairs {
   async #repair(repair: Repair): Promise<boolean> {
     const { clock, logger, quorum } = this.#options
     const { log, segment, environment } = repair
-    const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker stops')) : undefined)
+    const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker is shutting down')) : undefined)
     if (!repair.damage || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
       const damage = await verifySegment(log, environment, segment, pace)
       if (damage && !repair.damage) this.#report(repair, damage)
@@ -194,7 +194,7 @@ export class SegmentRepairs {
     this.patchedBatches += batches
     if (batches > 0) {
       const fields = { event: 'segment-patched', partition: log.folder, segment: segment.path, batches }
-      logger.info(fields, `damaged batches of ${segment.path} were restored from other replicas`)
+      logger.info(fields, `restored the corrupt batches of ${segment.path} from other replicas`)
     }
     if (!left) return true
     if (left.damage.offset !== repair.damage.offset && left.obstacle !== 'no fit')
@@ -222,7 +222,7 @@ export class SegmentRepairs {
     const place = { partition: log.folder, segment: segment.path, position, offset, lastOffset }
     this.#options.logger.error(
       { event: 'segment-damaged', ...place, reason },
-      `${segment.path} is damaged at position ${position}, in the offsets ${offset} to ${lastOffset}: ${reason}`,
+      `${segment.path} is corrupt at position ${position}, within offsets ${offset} to ${lastOffset}: ${reason}`,
     )
     this.#options.onDamaged(log)
   }
@@ -232,7 +232,7 @@ export class SegmentRepairs {
     repair.obstacle = obstacle
     if (obstacle === 'busy' || repair.attempts < QUIET_ATTEMPTS) return false
     const { log, segment, damage } = repair
-    const text = `offset ${damage!.offset} of ${log.folder} cannot be read here. ${this.#outlookOf(repair)}`
+    const text = `offset ${damage!.offset} of ${log.folder} cannot be read on this broker. ${this.#outlookOf(repair)}`
     if (text === repair.logged) return false
     repair.logged = text
     const fields = { partition: log.folder, segment: segment.path, offset: damage!.offset }
@@ -243,7 +243,10 @@ export class SegmentRepairs {
   #outlookOf(repair: Repair): string {
     if (!this.#replicaOf(repair)?.isReplicated) return 'There is no other replica. Nothing is removed'
     if (repair.obstacle === 'no fit')
-      return 'No patch fits, so this replica is filled again as soon as the others are a healthy majority'
-    return 'No replica that can be reached has a good copy. Nothing is removed, and the broker keeps asking'
+      return (
+        'The segment cannot be patched, so this replica will be rebuilt as soon as the others form a ' +
+        'healthy majority'
+      )
+    return 'No reachable replica has an intact copy. Nothing is removed, and the broker keeps trying'
   }
 }

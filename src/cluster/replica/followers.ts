@@ -263,7 +263,7 @@ export class Followers {
     if (members.length < 2) return
     const needed = Math.max((members.length >> 1) + 1, Math.min(count, members.length))
     if (this.#inSync.length >= needed) return
-    const text = `${this.#inSync.length} of ${members.length} replicas are in sync, ${needed} are needed`
+    const text = `${this.#inSync.length} of ${members.length} replicas are in sync, but ${needed} are required`
     throw new KafkaError('NOT_ENOUGH_REPLICAS', text)
   }
 

@@ -259,7 +259,7 @@ export class ReadIndex {
 
   #refuse({ reads, timer }: Round): void {
     timer.cancel()
-    const error = new KafkaError('NOT_LEADER_OR_FOLLOWER', 'a majority of the replicas did not answer')
+    const error = new KafkaError('NOT_LEADER_OR_FOLLOWER', 'a majority of the replicas did not respond')
     for (const { promise } of reads) promise.reject(error)
   }
 }

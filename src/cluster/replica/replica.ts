@@ -320,7 +320,7 @@ export class Replica {
     if (this.isServing) return
     this.log.requireUsable() // if the log is damaged, the client gets that error
     if (this.#group.isLeader) throw new KafkaError(whileElected, `${this.log.folder} has a new leader`)
-    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', `this broker does not lead ${this.log.folder}`)
+    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', `this broker is not the leader of ${this.log.folder}`)
   }
 
   /** Appends a checked batch in the current term; see `PartitionLog.append`. */
@@ -449,7 +449,7 @@ export class Replica {
     if (this.#jump?.isIncomplete && this.isLeader)
       this.#directory.environment.logger.warn(
         { event: 'records-lost', partition },
-        `${partition} may lack acknowledged records, after a repair, a forced recovery, or a start on an old or incomplete copy. The log has the event records-lost for each such partition`,
+        `${partition} may be missing acknowledged records after a repair, a forced recovery, or a start from an old or incomplete copy. The log contains a records-lost event for each affected partition`,
       )
     this.#jump = undefined
     this.#directory.catalogue.changeJump(this.identity, null).catch(() => {}) // a second jump does no harm

@@ -27,11 +27,11 @@ export function readAcknowledgements(
   const read: Acknowledgement[] = []
   for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
     if (firstOffset > lastOffset || firstOffset <= (read.at(-1)?.last ?? -1))
-      refuse('The offsets of the acknowledgements do not ascend.')
+      refuse('The acknowledged offsets are not in ascending order.')
     if (types.length !== 1 && types.length !== lastOffset - firstOffset + 1)
-      refuse(`Offsets ${firstOffset} to ${lastOffset} have ${types.length} types of acknowledgement.`)
+      refuse(`Offsets ${firstOffset} to ${lastOffset} have ${types.length} acknowledgement types.`)
     for (let i = 0; i < types.length; i++) {
-      const type = ACKNOWLEDGE_TYPES[types[i]!] ?? refuse(`${types[i]} is no type of acknowledgement.`)
+      const type = ACKNOWLEDGE_TYPES[types[i]!] ?? refuse(`${types[i]} is not a valid acknowledgement type.`)
       if (type === 'renew' && !isRenewAck) refuse('A request that renews locks must set isRenewAck.')
       const first = firstOffset + i
       const last = types.length === 1 ? lastOffset : first

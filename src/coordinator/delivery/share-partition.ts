@@ -353,7 +353,7 @@ export class SharePartition {
       throw new KafkaError('INVALID_RECORD_STATE', 'The group has share.renew.acknowledge.enable=false.')
     for (const { first: offset, status } of this.ranges.between(first, last)) {
       if (status.state === 'acquired' && status.label === memberId) continue
-      const text = `The member has no lock on offset ${offset}. Perhaps share.record.lock.duration.ms is over.`
+      const text = `The member has no lock on offset ${offset}. The lock may have expired (share.record.lock.duration.ms).`
       throw new KafkaError('INVALID_RECORD_STATE', text)
     }
   }

@@ -73,13 +73,16 @@ export class GroupMemory {
     if (this.allows(group, growth, isNew ? 1 : PRIORITY_OF_MEMBERS)) return
     throw new KafkaError(
       isNew ? 'GROUP_MAX_SIZE_REACHED' : 'COORDINATOR_NOT_AVAILABLE',
-      `The group would take ${group.bytes + growth} bytes, which is more than its share or its user's: ${this.shortage}.`,
+      `The group would use ${group.bytes + growth} bytes, which exceeds its share or its user's share: ${this.shortage}.`,
     )
   }
 
   /** The state of the memory, for a message. */
   get shortage(): string {
-    return `all groups take ${this.usedBytes} of ${this.limit} bytes. Delete empty groups, or raise ${LIMIT}`
+    return (
+      `all groups together use ${this.usedBytes} of ${this.limit} bytes. Delete empty groups, or ` +
+      `increase ${LIMIT}`
+    )
   }
 }
 

@@ -159,7 +159,10 @@ export class GroupPartition implements PartitionCoordinator {
    */
   requireRoom(groupId?: string): void {
     if (!this.#writer.hasRoom)
-      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
+      throw new KafkaError(
+        'COORDINATOR_NOT_AVAILABLE',
+        'too many records are waiting to be written to the log',
+      )
     const { groupsMax, onLimit } = this.settings
     if (groupId === undefined || this.#groups.has(groupId)) return
     const { memory } = this.world
@@ -170,7 +173,7 @@ export class GroupPartition implements PartitionCoordinator {
     onLimit('loggerhead.groups.max')
     throw new KafkaError(
       'GROUP_MAX_SIZE_REACHED',
-      `The broker is full: loggerhead.groups.max is ${groupsMax}${owned > 0 ? `, and this user has ${owned}` : ''}.`,
+      `The broker's group limit has been reached: loggerhead.groups.max is ${groupsMax}${owned > 0 ? `, and this user has ${owned}` : ''}.`,
     )
   }
 
@@ -193,7 +196,10 @@ export class GroupPartition implements PartitionCoordinator {
     this.#rebalances.record(group, events)
     const record = group instanceof ConsumerGroup && downgradeGroup(group, this.world)
     if (record) {
-      this.#context.logger.info({ group: group.id }, 'only classic members are left, so the group is classic')
+      this.#context.logger.info(
+        { group: group.id },
+        'only classic members remain, so the group is now a classic group',
+      )
       const classic = ClassicGroup.restore(group.id, record, this.settings, this.now())
       this.carryOut(this.install(classic, classic.records()), classic.tick(this.now()))
     }
@@ -301,7 +307,10 @@ export class GroupPartition implements PartitionCoordinator {
       this.#recount(entry.group.id)
       return
     }
-    throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the group commits too fast to be changed')
+    throw new KafkaError(
+      'COORDINATOR_NOT_AVAILABLE',
+      'the group is committing offsets too frequently to be changed',
+    )
   }
 
   /** Removes a group without members. The caller must append the group's tombstones to the log. */

@@ -85,7 +85,7 @@ export type ClassicDescription = Omit<DescribedGroup, 'errorCode' | 'groupId'>
  */
 export function requireGroupOfMember(memberEpoch: number, found: Group | undefined): void {
   if (memberEpoch > 0 && (found?.type ?? 'classic') === 'classic')
-    throw new KafkaError('UNKNOWN_MEMBER_ID', 'The group of this member is gone.')
+    throw new KafkaError('UNKNOWN_MEMBER_ID', "This member's group no longer exists.")
 }
 
 /** Returns the message of GROUP_ID_NOT_FOUND, for a request that needs a group of one type. */

@@ -185,7 +185,7 @@ async function forEachGroup(
 }
 
 const EXPIRED =
-  'committed offsets have expired (offsets.retention.minutes): a consumer that returns begins at its auto.offset.reset'
+  'committed offsets have expired (offsets.retention.minutes): a consumer that returns starts from its auto.offset.reset'
 
 async function expireGroup(
   partition: GroupPartition,

@@ -144,7 +144,11 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
     this.wakeAt = Infinity
     const report = (err: unknown) =>
       this.#isDropped ||
-      logger.limited('share sweep', { partition: partitionIndex, err }, 'the log could not be shortened')
+      logger.limited(
+        'share sweep',
+        { partition: partitionIndex, err },
+        'could not delete old records from the log',
+      )
     const again = () => {
       if (this.#isDropped) return
       this.wakeAt = clock.mono() + SWEEP_MS
@@ -191,7 +195,9 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
 
   #inOrder<T>(key: ShareKey, serve: (stored: StoredShareState | undefined) => Promise<T>): Promise<T> {
     if (!this.#writer.hasRoom)
-      return Promise.reject(new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log'))
+      return Promise.reject(
+        new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records are waiting to be written to the log'),
+      )
     const name = shareCoordinatorKey(key)
     const run = async () => await serve(await this.#store.find(key))
     const result = this.#queues.get(name)?.then(run) ?? run()

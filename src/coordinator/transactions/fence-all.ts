@@ -27,7 +27,7 @@ export async function fenceAllProducers(
       if (state.status === 'Ongoing')
         logger.warn(
           { event: 'transaction-in-doubt', transactionalId },
-          `the open transaction of ${JSON.stringify(transactionalId)} is aborted, because its outcome was lost. If it was committed, only the records that loggerhead remote adopt finds are kept`,
+          `aborting the open transaction of ${JSON.stringify(transactionalId)}, because its outcome was lost. If it was committed, only the records that loggerhead remote adopt finds are kept`,
         )
       const newId = isTransactionEnding(state) ? await world.takeProducerId() : NO_PRODUCER_ID
       records.push(transactionRecord(transactionalId, retireProducerId(state, newId)))

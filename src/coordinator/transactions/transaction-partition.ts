@@ -238,7 +238,7 @@ export class TransactionPartition implements PartitionCoordinator {
       if (entry.state?.status !== 'Ongoing' || entry.lateAt > this.#clock.mono()) return
       const { timeoutMs } = entry.state
       const fields = { transactionalId: entry.id, timeoutMs }
-      logger.limited('transaction timeout', fields, 'aborting a transaction that exceeds its timeout')
+      logger.limited('transaction timeout', fields, 'aborting a transaction that exceeded its timeout')
       await this.#decide(entry, prepareFence(entry.state, this.#now))
     }).catch(() => {}) // the entry wakes again soon, or the next coordinator aborts it
   }
@@ -256,7 +256,7 @@ export class TransactionPartition implements PartitionCoordinator {
     if (!this.#longIds.allows(owner, bytes, LONG_IDS_BYTES_MAX))
       throw new KafkaError(
         'INVALID_REQUEST',
-        `too many transactional ids have more than ${ORDINARY_ID_LENGTH} characters`,
+        `too many transactional ids are longer than ${ORDINARY_ID_LENGTH} characters`,
       )
     this.#longIds.add(owner, bytes)
   }
@@ -274,7 +274,10 @@ export class TransactionPartition implements PartitionCoordinator {
   async #inTurn<T>(id: string, serve: (entry: Entry, since: number) => Promise<T>): Promise<T> {
     this.#requireUsable()
     if (!this.#writer.hasRoom)
-      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
+      throw new KafkaError(
+        'COORDINATOR_NOT_AVAILABLE',
+        'too many records are waiting to be written to the log',
+      )
     const since = this.#clock.mono()
     const entry = this.#entryOf(id)
     entry.requests++
@@ -391,7 +394,11 @@ export class TransactionPartition implements PartitionCoordinator {
   /** Logs an error that should not happen. The markers are written again, so that the transaction can end. */
   #logMarkerFailure({ id }: Entry, error: unknown, left: TopicPartitions): TopicPartitions {
     const fields = { transactionalId: id, err: error }
-    this.#context.logger.limited('transaction markers', fields, 'markers could not be written; trying again')
+    this.#context.logger.limited(
+      'transaction markers',
+      fields,
+      'could not write transaction markers; retrying',
+    )
     return left
   }
 

@@ -173,7 +173,7 @@ describe('a wrong argument', () => {
     [`value is undefined, but must be ${BYTES}`, kv => kv.put('k')],
     [`value is 5, but must be ${BYTES}`, kv => kv.put('k', 5)],
     [`value is an object, but must be ${BYTES}`, kv => kv.put('k', { total: 5 })],
-    ['ttl is no option of kv.put', kv => kv.put('k', 'v', { ttl: 5 })],
+    ['ttl is not an option of kv.put', kv => kv.put('k', 'v', { ttl: 5 })],
     [
       'lease is 0, but must be an object with an id, such as kv.lease returns',
       kv => kv.put('k', 'v', { lease: 0n }),
@@ -184,7 +184,7 @@ describe('a wrong argument', () => {
       'the last argument of kv.list is "a/", but must be an object with prefix, limit or revision',
       kv => kv.list('a/'),
     ],
-    ['prefx is no option of kv.list, did you mean prefix?', kv => kv.list({ prefx: 'a/' })],
+    ['prefx is not an option of kv.list, did you mean prefix?', kv => kv.list({ prefx: 'a/' })],
     [`prefix is 5, but must be ${BYTES}`, kv => kv.list({ prefix: 5 })],
     [
       'lease.id is 18446744073709551617, but must be the id of a lease, which is a bigint of 64 bits',
@@ -200,7 +200,10 @@ describe('a wrong argument', () => {
     ['signal is an object, but must be an AbortSignal', kv => kv.watch('k', { signal: {} })],
     ['seconds is undefined, but must be a whole number from 2 to 9000000000', kv => kv.lease()],
     ['keepAlive is 0, but must be true or false', kv => kv.lease(5, { keepAlive: 0 })],
-    ['sucess is no option of kv.transaction, did you mean success?', kv => kv.transaction({ sucess: [] })],
+    [
+      'sucess is not an option of kv.transaction, did you mean success?',
+      kv => kv.transaction({ sucess: [] }),
+    ],
     ['success is an object, but must be an array', kv => kv.transaction({ success: { get: 'k' } })],
     [
       'success[1] has 0 of these fields, but must have one: get, list, put, delete',

@@ -101,7 +101,7 @@ test('a misspelled option resets nothing', async () => {
   const { broker } = await startLiveBroker(options)
   await broker.produce('t', { value: 'kept' })
   await expect(broker.reset({ keepClient: true } as never)).rejects.toThrow(
-    'keepClient is no option of reset',
+    'keepClient is not an option of reset',
   )
   expect(await broker.records('t')).toHaveLength(1)
 })

@@ -67,7 +67,7 @@ test.each(['604082', '607073'])('lz4: small blocks count with their real size (h
 
 test('snappy: a size that the block cannot hold never reaches the library', () => {
   const library = vi.spyOn(require('snappy'), 'uncompressSync')
-  expect(() => decompress(Compression.snappy, hex('808040 0061'))).toThrow('announces 1048576 bytes')
+  expect(() => decompress(Compression.snappy, hex('808040 0061'))).toThrow('declares 1048576 bytes')
   expect(library).not.toHaveBeenCalled()
 })
 

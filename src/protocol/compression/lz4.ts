@@ -131,7 +131,8 @@ export function requirePortableLz4(frame: Buffer, output: Buffer): void {
   if (knownPortable.has(output)) return
   const endsWell = (start: number, end: number, isStored: boolean) =>
     isStored || walkBlock(frame, start, end).endsWell
-  if (!forEachBlock(frame, endsWell)) fail('the last match of a block is cut off, or too close to its end')
+  if (!forEachBlock(frame, endsWell))
+    fail('the last match of a block is truncated or too close to the end of the block')
 }
 
 /** Returns whether the checksums and the content size of a frame are right. */
@@ -212,15 +213,15 @@ function forEachBlock(
   const flags = frame[4]!
   let at = headerChecksumAt(frame) + 1
   for (let count = 1; ; count++) {
-    if (at + 4 > frame.length) fail('a block size is cut off')
+    if (at + 4 > frame.length) fail('a block size is truncated')
     const size = frame.readUInt32LE(at)
     at += 4
     if (size === 0) break
     const isStored = size >= STORED
     const length = isStored ? size - STORED : size
     // An empty block is refused. The library would take it for the end of the frame, and ignore the rest.
-    if (length < (isStored ? 1 : 2)) fail('a block without content')
-    if (at + length > frame.length) fail('a block is cut off')
+    if (length < (isStored ? 1 : 2)) fail('a block is empty')
+    if (at + length > frame.length) fail('a block is truncated')
     if (count > blocksMax || !visit(at, at + length, isStored)) return false
     at += length + (flags & BLOCK_CHECKSUMS ? 4 : 0)
   }

@@ -16,7 +16,7 @@ test.each(['lz4', 'snappy'] as const)(
     await createTopic(client, 'converted', { configs: { 'compression.type': name } })
     const sent = await produce(client, 'plain', storedBatch(name))
     expect(sent.errorCode).toBe(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
-    expect(sent.errorMessage).toMatch(/the package (lz4-napi|snappy) does not load here/)
+    expect(sent.errorMessage).toMatch(/cannot load the package (lz4-napi|snappy),/)
     const converted = await produce(client, 'converted', ['v'])
     expect(converted.errorCode).toBe(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
     expect((await produce(client, 'plain', ofOneRecord('zstd'))).errorCode).toBe(ErrorCode.NONE)
@@ -25,8 +25,8 @@ test.each(['lz4', 'snappy'] as const)(
 
 test('without a library, decompressing in another thread fails with the same error', async () => {
   const block = Buffer.concat([Buffer.from([0x80, 0x40]), Buffer.alloc(8192)])
-  expect(() => decompress(Compression.snappy, block)).toThrow('does not load')
-  await expect(decompressAsync(Compression.snappy, block)).rejects.toThrow('does not load')
+  expect(() => decompress(Compression.snappy, block)).toThrow('cannot load')
+  await expect(decompressAsync(Compression.snappy, block)).rejects.toThrow('cannot load')
 })
 
 function ofOneRecord(compression: 'none' | 'zstd'): Buffer {

@@ -27,7 +27,7 @@ export function nativeLibrary<Library>(name: string): () => Library {
     }
     throw new KafkaError(
       'UNSUPPORTED_COMPRESSION_TYPE',
-      `the package ${name} does not load here, it may have no binary for this platform; gzip and zstd do not need one`,
+      `cannot load the package ${name}, which may have no binary for this platform; gzip and zstd work without one`,
       { cause: failure },
     )
   }

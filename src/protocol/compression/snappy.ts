@@ -122,7 +122,7 @@ export function decompressSnappyTransient(bytes: Buffer, outputBytesMax: number)
 export function requireOneSnappyFrame(bytes: Buffer): void {
   const blocks = new Blocks(bytes)
   while (blocks.next());
-  if (blocks.frames > 1) fail('a batch must have only one frame')
+  if (blocks.frames > 1) fail('a batch must contain only one frame')
 }
 
 function measure(
@@ -134,10 +134,10 @@ function measure(
   while (blocks.next()) outputBytes += announcedBytes(bytes, blocks.start, blocks.end)
   if (outputBytes > outputBytesMax)
     throw new OutputTooLarge(
-      `snappy announces ${outputBytes} bytes, above the ${outputBytesMax} bytes allowed`,
+      `snappy declares ${outputBytes} bytes, more than the ${outputBytesMax} bytes allowed`,
     )
   if (outputBytes > bytes.length * RATIO_MAX)
-    fail(`input of ${bytes.length} bytes announces ${outputBytes} bytes`)
+    fail(`input of ${bytes.length} bytes declares ${outputBytes} bytes`)
   return { onlyBlock: blocks.count === 1 ? blocks.current : undefined, outputBytes }
 }
 
@@ -166,11 +166,11 @@ class Blocks {
       this.end = bytes.length
     } else {
       if (at === bytes.length) return false
-      if (at + 4 > bytes.length) fail('a block length is cut off')
+      if (at + 4 > bytes.length) fail('a block length is truncated')
       const length = bytes.readInt32BE(at)
       this.start = at + 4
       this.end = this.start + length
-      if (length < 0 || this.end > bytes.length) fail(`a block of ${length} bytes is cut off`)
+      if (length < 0 || this.end > bytes.length) fail(`a block of ${length} bytes is truncated`)
     }
     this.count++
     return true

@@ -109,7 +109,7 @@ test.each([
   const frame = hex(`04224d18 ${block} 00000000`)
   const output = decompress(lz4, frame)
   expect(decompressTransient(lz4, frame)).toBeUndefined()
-  expect(() => requirePortable(lz4, frame, output)).toThrow('too close to its end')
+  expect(() => requirePortable(lz4, frame, output)).toThrow('too close to the end')
 })
 
 test('the library reads an LZ4 block that is larger than its content, and than 64 KiB', () => {

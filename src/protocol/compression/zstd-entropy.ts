@@ -19,7 +19,7 @@ const FAULTS = [
   'a stream of Huffman codes or weights does not end with its last symbol',
   'a Huffman code has more than 11 bits',
   'an FSE table is too short, or has too few or too many symbols',
-  'a count of no sequences takes two bytes',
+  'a sequence count of zero is encoded in two bytes',
 ]
 
 let loaded: WasmInstance<{ checkBlock(start: number, end: number): void }> | null | undefined

@@ -111,7 +111,7 @@ export function requireWholeZstdFrames(bytes: Buffer, output: Buffer): number {
     const { hasInvalidBlock, endsEmpty, declaredBytes, contentBytesMax, windowAt } = frame
     // The decoder ignores the window if the declared content fits into one chunk.
     if (windowAt !== undefined && bytes[windowAt]! > WINDOW_MAX) refuseZstd('the window exceeds 128 MiB')
-    if (hasInvalidBlock) refuseZstd('a compressed block has no bytes')
+    if (hasInvalidBlock) refuseZstd('a compressed block is empty')
     const isEmptyAsDeclared = declaredBytes === 0 && contentBytesMax === 0
     if (endsEmpty && !isEmptyAsDeclared) uncheckedBytes ??= declaredBytes
     frames++
@@ -163,7 +163,7 @@ function forEachFrame(bytes: Buffer, visit: (frame: ZstdFrame) => void, blocksMa
       at += 8 + bytes.readUInt32LE(at + 4)
       blocks++
     } else break
-    if (blocks > blocksMax) refuseZstd(`a batch may have at most ${blocksMax} blocks`)
+    if (blocks > blocksMax) refuseZstd(`a batch may contain at most ${blocksMax} blocks`)
   }
   return at
 }

@@ -37,7 +37,7 @@ test('an unknown type is null, not an error', () => {
 
 test('unknown versions and malformed bytes are refused', () => {
   expect(() => readRecordValue(groupRecords.offsetCommit, Buffer.from('0009', 'hex'))).toThrow(
-    'OffsetCommitValue: version 9, known are 0 to 4',
+    'OffsetCommitValue: unknown version 9, expected 0 to 4',
   )
   expect(() => readRecordKey(groupRecords, Buffer.alloc(1))).toThrow(DecodeError)
   expect(() => readRecordKey(groupRecords, Buffer.from('000200', 'hex'))).toThrow(DecodeError)

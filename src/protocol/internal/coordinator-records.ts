@@ -76,7 +76,7 @@ export function readRecordValue<Key extends Fields, Value extends Fields>(
   const version = reader.int16('record value version')
   const [first, last] = type.value.versions
   if (version < first || version > last) {
-    throw new DecodeError(type.value.name, `version ${version}, known are ${first} to ${last}`, 0)
+    throw new DecodeError(type.value.name, `unknown version ${version}, expected ${first} to ${last}`, 0)
   }
   return decodeFrom(reader, type.value, version)
 }

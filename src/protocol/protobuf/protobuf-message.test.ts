@@ -108,6 +108,6 @@ test('integers of a repeated field may be packed', () => {
 test('unknown fields are skipped, and damaged messages are refused', () => {
   const whole = encodeMessage(Outer, { count: 7, inner: { id: 5n, names: ['a'] }, rest: Buffer.of(1) })
   expect(decodeMessage({ count: int64(1) }, whole)).toEqual({ count: 7 })
-  expect(() => decodeMessage(Outer, whole.subarray(0, -1))).toThrow('beyond the end')
-  expect(() => decodeMessage(Outer, Buffer.of(0x22, 0x7f))).toThrow('beyond the end')
+  expect(() => decodeMessage(Outer, whole.subarray(0, -1))).toThrow('past the end')
+  expect(() => decodeMessage(Outer, Buffer.of(0x22, 0x7f))).toThrow('past the end')
 })

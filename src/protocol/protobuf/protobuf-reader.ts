@@ -147,14 +147,14 @@ export class ProtobufReader {
   #part(): { start: number; end: number } {
     const length = this.integer()
     if (length < 0 || length > this.#end - this.#position)
-      this.#fail(`a part of ${length} bytes reaches beyond the end`)
+      this.#fail(`a field of ${length} bytes extends past the end`)
     const start = this.#take(length)
     return { start, end: this.#position }
   }
 
   #take(bytes: number): number {
     const start = this.#position
-    if (start + bytes > this.#end) this.#fail('it ends too early')
+    if (start + bytes > this.#end) this.#fail('it is truncated')
     this.#position = start + bytes
     return start
   }

@@ -94,7 +94,7 @@ test('measuring ends when the message is released', async () => {
   const encoding = encodeStreamed(Page, pageOf([Buffer.from('a')]).page)
   const measuring = encoding.measure(0)
   encoding.release()
-  await expect(measuring).rejects.toThrow('nobody waits')
+  await expect(measuring).rejects.toThrow('no longer being read')
 })
 
 test('measuring stops at the size that no client could take', async () => {

@@ -91,7 +91,7 @@ export function encodeStreamed<F extends ProtobufFields>(
   async function measure(fields: ProtobufFields, one: AnyStreamed): Promise<number> {
     let length = 0
     for await (const part of one.parts()) {
-      if (isReleased) throw new Error('nobody waits for the message any longer')
+      if (isReleased) throw new Error('the message is no longer being read')
       // A transaction can ask for the whole store thousands of times.
       if (length > SENT_BYTES_MAX) break
       if (isNested(part)) {

@@ -51,7 +51,11 @@ test.each<[string, () => unknown, string]>([
     'correct ssl.key.password',
   ],
   ['a store without a key', () => readIdentity(read('authority.jks'), 'secret', null), 'no private key'],
-  ['a later version', () => readAuthorities(read('authority.jks').fill(3, 7, 8), null), 'unknown version 3'],
+  [
+    'a later version',
+    () => readAuthorities(read('authority.jks').fill(3, 7, 8), null),
+    'unknown JKS version 3',
+  ],
 ])('refuses %s, and says what is wrong', (_, use, problem) => {
   expect(use).toThrow(problem)
 })

@@ -49,7 +49,7 @@ export function readJksKey(
     if (key) return { key, certificates: chain.map(certificateOf) }
   }
   const remedy = keyPassword === null ? 'set ssl.key.password' : 'correct ssl.key.password'
-  throw new KeyStorePasswordError(`its private key has another password: ${remedy}`)
+  throw new KeyStorePasswordError(`its private key has a different password: ${remedy}`)
 }
 
 /**
@@ -65,7 +65,7 @@ function readEntries(store: Buffer, password: string | null): Entry[] {
   const body = store.subarray(0, -SHA1_BYTES)
   let position = 0
   const take = (bytes: number): Buffer => {
-    if (bytes > body.length - position) throw new KeyStoreError('it is damaged')
+    if (bytes > body.length - position) throw new KeyStoreError('it is corrupt')
     position += bytes
     return body.subarray(position - bytes, position)
   }
@@ -73,12 +73,12 @@ function readEntries(store: Buffer, password: string | null): Entry[] {
   const takeText = () => take(take(2).readUInt16BE())
   take(MAGIC.length / 2)
   const version = takeNumber()
-  if (version !== 1 && version !== 2) throw new KeyStoreError(`it has the unknown version ${version} of JKS`)
+  if (version !== 1 && version !== 2) throw new KeyStoreError(`it uses the unknown JKS version ${version}`)
 
   const entries: Entry[] = []
   for (let left = takeNumber(); left > 0; left--) {
     const kind = takeNumber()
-    if (kind !== Kind.KEY && kind !== Kind.TRUSTED_CERTIFICATE) throw new KeyStoreError('it is damaged')
+    if (kind !== Kind.KEY && kind !== Kind.TRUSTED_CERTIFICATE) throw new KeyStoreError('it is corrupt')
     takeText() // the alias
     take(8) // the creation time
     const encryptedKey = kind === Kind.KEY ? take(takeNumber()) : undefined
@@ -95,7 +95,7 @@ function readEntries(store: Buffer, password: string | null): Entry[] {
     password !== null &&
     !sha1(bytesOf(password), CHECKSUM_SALT, body.subarray(0, position)).equals(checksum)
   )
-    throw new KeyStoreError('the password is wrong, or the file is damaged')
+    throw new KeyStoreError('the password is wrong, or the file is corrupt')
   return entries
 }
 
@@ -106,9 +106,9 @@ function readEntries(store: Buffer, password: string | null): Entry[] {
 function decryptKey(encoded: Buffer, password: string): Crypto.KeyObject | undefined {
   const [algorithm, encrypted] = partsOf(readDer(encoded))
   const [id] = algorithm ? partsOf(algorithm) : []
-  if (!id || !encrypted) throw new KeyStoreError('it is damaged')
+  if (!id || !encrypted) throw new KeyStoreError('it is corrupt')
   if (objectIdOf(id) !== KEY_PROTECTOR)
-    throw new KeyStoreError('its private key is encrypted in an unknown way')
+    throw new KeyStoreError('its private key is encrypted with an unsupported algorithm')
   const { content } = encrypted
   const secret = bytesOf(password)
   const key = Buffer.from(content.subarray(SHA1_BYTES, -SHA1_BYTES))

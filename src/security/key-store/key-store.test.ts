@@ -83,33 +83,37 @@ test.each<[string, () => unknown, string]>([
     () => readIdentity(read('server-encrypted.pem'), null, null),
     'set ssl.key.password',
   ],
-  ['another password', () => readIdentity(read('server-encrypted.pem'), null, 'x'), 'has another password'],
+  [
+    'another password',
+    () => readIdentity(read('server-encrypted.pem'), null, 'x'),
+    'has a different password',
+  ],
   [
     'the cipher RC2',
     () => readIdentity(read('server-rc2.p12'), 'secret', null),
-    'write the store again, with AES',
+    'export the key store again with AES',
   ],
   [
-    'the format JCEKS',
+    'JCEKS format',
     () => readIdentity(Buffer.from('cececece00000002', 'hex'), 'x', null),
     'convert it with `keytool',
   ],
   [
     'a file of another kind',
     () => readIdentity(Buffer.from('hello'), 'x', null),
-    'none of the formats PEM, PKCS12 and JKS',
+    'not in PEM, PKCS12 or JKS format',
   ],
   [
     'a store that ends early',
     () => readIdentity(read('server.p12').subarray(0, 700), 'secret', null),
-    'it is damaged',
+    'it is corrupt',
   ],
   ['a store without a key', () => readIdentity(read('authority.p12'), 'secret', null), 'no private key'],
   ['a file without a key', () => readIdentity(read('authority.pem'), null, null), 'no private key'],
-  ['a key without its certificate', () => parseIdentity(plain.key, authority, null), 'does not belong'],
+  ['a key without its certificate', () => parseIdentity(plain.key, authority, null), 'does not match'],
   ['a key without any certificate', () => parseIdentity(plain.key, '', null), 'no certificate'],
   ['no authority', () => parseAuthorities(''), 'no certificate'],
-  ['a damaged certificate', () => parseAuthorities(authority.replace('MII', 'AAA')), 'is damaged'],
+  ['a damaged certificate', () => parseAuthorities(authority.replace('MII', 'AAA')), 'a corrupt certificate'],
 ])('refuses %s, and says what is wrong', (_, use, problem) => {
   expect(use).toThrow(problem)
 })

@@ -71,11 +71,11 @@ function readStore(
 ): KeyStoreContent {
   if (file.toString('hex', 0, 4) === JCEKS_START) {
     throw new KeyStoreError(
-      'it has the format JCEKS, which only Java can read: convert it with ' +
-        '`keytool -importkeystore -srckeystore OLD -srcstoretype JCEKS -destkeystore NEW.p12 -deststoretype PKCS12`',
+      'it is in JCEKS format, which only Java can read: convert it with `keytool -importkeystore ' +
+        '-srckeystore OLD -srcstoretype JCEKS -destkeystore NEW.p12 -deststoretype PKCS12`',
     )
   }
-  if (file[0] !== SEQUENCE_START) throw new KeyStoreError('it has none of the formats PEM, PKCS12 and JKS')
+  if (file[0] !== SEQUENCE_START) throw new KeyStoreError('it is not in PEM, PKCS12 or JKS format')
   return readBinary(() => readPkcs12(file, password ?? '', keyPassword))
 }
 
@@ -85,20 +85,21 @@ function readBinary<T>(read: () => T): T {
     return read()
   } catch (error) {
     if (error instanceof KeyStoreError) throw error
-    throw new KeyStoreError(error instanceof DerError ? 'it is damaged' : `it cannot be read: ${error}`)
+    throw new KeyStoreError(error instanceof DerError ? 'it is corrupt' : `it cannot be read: ${error}`)
   }
 }
 
 function readPem(text: string, passphrase: string | null): KeyStoreContent {
   const [key] = KEY.exec(text) ?? []
-  if (key === undefined) throw new KeyStoreError('it has no private key')
+  if (key === undefined) throw new KeyStoreError('it contains no private key')
   const certificates = certificatesIn(text)
   try {
     const options = { key, format: 'pem', ...(passphrase !== null && { passphrase }) } as const
     return { key: crypto().createPrivateKey(options), certificates }
   } catch {
-    if (!key.includes('ENCRYPTED')) throw new KeyStoreError('its private key is damaged')
-    const problem = passphrase === null ? 'needs a password: set ssl.key.password' : 'has another password'
+    if (!key.includes('ENCRYPTED')) throw new KeyStoreError('its private key is corrupt')
+    const problem =
+      passphrase === null ? 'requires a password: set ssl.key.password' : 'has a different password'
     throw new KeyStorePasswordError(`its private key ${problem}`)
   }
 }
@@ -109,15 +110,15 @@ export function certificatesIn(text: string): Crypto.X509Certificate[] {
   try {
     return Array.from(text.matchAll(CERTIFICATE), ([pem]) => new X509Certificate(pem))
   } catch {
-    throw new KeyStoreError('a certificate in it is damaged')
+    throw new KeyStoreError('it contains a corrupt certificate')
   }
 }
 
 function identityOf({ key, certificates }: KeyStoreContent): KeyStoreIdentity {
-  if (!key) throw new KeyStoreError('it has no private key')
-  if (certificates.length === 0) throw new KeyStoreError('it has no certificate')
+  if (!key) throw new KeyStoreError('it contains no private key')
+  if (certificates.length === 0) throw new KeyStoreError('it contains no certificate')
   const own = certificates.find(one => one.checkPrivateKey(key))
-  if (!own) throw new KeyStoreError('its private key does not belong to its certificate')
+  if (!own) throw new KeyStoreError('its private key does not match its certificate')
   return {
     key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
     certificate: chainOf(own, certificates).join(''),
@@ -142,6 +143,6 @@ function chainOf(
 }
 
 function authoritiesOf(certificates: readonly Crypto.X509Certificate[]): string {
-  if (certificates.length === 0) throw new KeyStoreError('it has no certificate')
+  if (certificates.length === 0) throw new KeyStoreError('it contains no certificate')
   return certificates.join('')
 }

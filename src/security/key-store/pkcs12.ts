@@ -117,11 +117,11 @@ function decipherOf(algorithm: DerValue, password: string): Crypto.Decipheriv {
   }
   const [derivation, encryption] = id === Id.PBES2 ? partsOf(parameters).map(partsOf) : []
   const cipher = encryption && ciphers[objectIdOf(encryption[0]!)]
-  if (!cipher) throw new KeyStoreError('its encryption is outdated: write the store again, with AES')
+  if (!cipher) throw new KeyStoreError('its encryption is outdated: export the key store again with AES')
   const [salt, iterations, ...rest] = partsOf(derivation![1]!)
   const function_ = rest.find(({ content }) => content[0] === 0x06)
   const hash = function_ ? hashes[objectIdOf(partsOf(function_)[0]!)] : 'sha1'
-  if (!hash) throw new KeyStoreError('its password is hashed in an unknown way')
+  if (!hash) throw new KeyStoreError('its password is hashed with an unsupported algorithm')
   const key = pbkdf2Sync(password, salt!.content, countOf(iterations!), cipher.keyBytes, hash)
   return createDecipheriv(cipher.name, key, encryption[1]!.content)
 }
@@ -139,7 +139,7 @@ function requirePassword(mac: DerValue, content: Buffer, password: string): void
 
 function countOf({ content }: DerValue): number {
   const count = Number(`0x${content.toString('hex') || 0}`)
-  if (count < 1 || count > ITERATIONS_MAX) throw new KeyStoreError('it is damaged')
+  if (count < 1 || count > ITERATIONS_MAX) throw new KeyStoreError('it is corrupt')
   return count
 }
 

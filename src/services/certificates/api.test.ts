@@ -61,7 +61,7 @@ test('a broker that is not the controller rotates through it, and says why if it
     (await post(command)).authorities?.map(({ role }: { role: string }) => role)
   expect(await post('switch')).toMatchObject({
     status: 400,
-    message: 'no rotation has begun: run loggerhead certificate rotate',
+    message: 'no rotation is in progress: run loggerhead certificate rotate',
   })
   expect(await rolesAfter('rotate')).toEqual(['current', 'next'])
   expect(await rolesAfter('switch')).toEqual(['current', 'retired'])

@@ -48,7 +48,7 @@ test('a broker that starts without a majority says what it waits for', () =>
       await Promise.all([...cluster.brokers.values()].map(broker => broker.close()))
       const started = cluster.start(1)
       await cluster.pause(3_000)
-      const message = 'there is no controller: this node reaches 1 of 3 voters, and a majority is needed'
+      const message = 'there is no controller: this node can reach 1 of 3 voters, but a majority is required'
       await expect(fixture.call('GET /session', {})).rejects.toMatchObject({
         status: 503,
         error: 'BROKER_STARTING',

@@ -130,6 +130,6 @@ export class BatchApplier implements TreeChange {
     this.#partStart = reader.at
     this.#partEnd = reader.at + length
     if (!(this.#partEnd <= this.#bytes.length))
-      throw new CorruptionError(`batch ${this.sequence}`, at, 'an operation is cut off')
+      throw new CorruptionError(`batch ${this.sequence}`, at, 'an operation is truncated')
   }
 }

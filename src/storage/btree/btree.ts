@@ -141,11 +141,7 @@ async function readFreePages(file: PageFile, meta: MetaPage): Promise<PageSet> {
   if (freelistPage === 0) return new PageSet()
   const free = PageSet.decode(await file.readOverflow(freelistPage, freelistBytes))
   if (free.has(0) || free.has(root))
-    throw new CorruptionError(
-      file.path,
-      freelistPage * file.pageBytes,
-      'a page in use is in the list of free pages',
-    )
+    throw new CorruptionError(file.path, freelistPage * file.pageBytes, 'a page in use is on the free list')
   return free
 }
 

@@ -84,9 +84,9 @@ class TreeCheck {
     }
     for (let page = 0; page < this.#meta.pageCount; page++) {
       if (free.has(page) && this.#used.has(page))
-        this.#addDamage(page, 'it is in use, and also in the list of free pages')
+        this.#addDamage(page, 'it is in use, and also on the free list')
       if (!free.has(page) && !this.#used.has(page))
-        this.#addDamage(page, 'it is neither in use nor in the list of free pages')
+        this.#addDamage(page, 'it is neither in use nor on the free list')
     }
     yield* this.#findings
   }
@@ -137,7 +137,10 @@ class TreeCheck {
     if (page.isLeaf !== (page.level === 0))
       this.#addDamage(number, `its type is ${page.type}, but its level is ${page.level}`)
     if (page.lsn >= this.#meta.sequence)
-      this.#addDamage(number, `it has changes of batch ${page.lsn}, which is newer than the checkpoint`)
+      this.#addDamage(
+        number,
+        `it contains changes from batch ${page.lsn}, which is newer than the checkpoint`,
+      )
     // The last page of a level may be nearly empty. If keys are inserted in ascending order, a split leaves
     // the left page full, and moves only the new cell to the right page.
     if (!isRoot && !isLast && page.unprefixedBytes < unprefixedBytesMin)

@@ -70,7 +70,7 @@ export function decodeOverflow(
     bytes[TYPE_AT] === PageType.OVERFLOW &&
     bytes.readUInt32BE(OVERFLOW_LENGTH_AT) === contentBytes
   if (!isIntact)
-    throw new CorruptionError(file, page * pageBytes, `the overflow pages from ${page} on are corrupted`)
+    throw new CorruptionError(file, page * pageBytes, `the overflow pages starting at ${page} are corrupted`)
   return bytes.subarray(BTREE_HEADER_BYTES)
 }
 

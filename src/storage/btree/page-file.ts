@@ -93,7 +93,7 @@ export function checkPage(bytes: Buffer, length: number, page: number, path: str
 }
 
 function defectOf(bytes: Buffer, length: number, page: number): string | undefined {
-  if (length < bytes.length) return `page ${page} is cut off`
+  if (length < bytes.length) return `page ${page} is truncated`
   if (crc32c(bytes, PAGE_NUMBER_AT, length) !== bytes.readUInt32BE(0))
     return `the checksum of page ${page} does not match`
   const number = bytes.readUInt32BE(PAGE_NUMBER_AT)

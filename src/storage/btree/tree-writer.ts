@@ -172,7 +172,7 @@ export class TreeWriter {
 
 function diskFullError(path: string): Error {
   const error = new Error(
-    `the disk is full: changed pages of ${path} cannot be written, so no more are accepted`,
+    `the disk is full: cannot write the dirty pages of ${path}, so further writes are rejected`,
   ) as NodeJS.ErrnoException
   error.code = 'ENOSPC'
   return error

@@ -90,7 +90,7 @@ test('missing files are damage', async () => {
     kind: 'damage',
     file: `${FOLDER}/${segmentName(3, '.log')}`,
     position: 0,
-    reason: 'the segment should begin at offset 0',
+    reason: 'the segment should start at offset 0',
   })
   const last = (await closedFolder()).crash()
   await last.remove(`${FOLDER}/${segmentName(3, '.log')}`)
@@ -103,7 +103,7 @@ test('missing files are damage', async () => {
   const folder = (await closedFolder()).crash()
   await folder.removeDirectory(FOLDER)
   expect(await findingsIn(folder)).toEqual([
-    { kind: 'damage', file: FOLDER, position: 0, reason: 'the folder is missing' },
+    { kind: 'damage', file: FOLDER, position: 0, reason: 'the directory is missing' },
   ])
 })
 
@@ -143,5 +143,5 @@ test('a check changes nothing', async () => {
 test('a folder without identity is refused', async () => {
   const { disk } = await openOneLog()
   await expect(findingsIn(disk)).rejects.toThrow(/its meta.properties is missing/)
-  await expect(findingsIn(new MemoryDisk())).rejects.toThrow(/not a data folder/)
+  await expect(findingsIn(new MemoryDisk())).rejects.toThrow(/not a data directory/)
 })

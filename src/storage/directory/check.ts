@@ -43,7 +43,7 @@ export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<
   }
   for (const [folder, replica] of folders) {
     if (!replica.hasFolder || names.includes(folder)) continue
-    yield { kind: 'damage', file: `${root}/${folder}`, position: 0, reason: 'the folder is missing' }
+    yield { kind: 'damage', file: `${root}/${folder}`, position: 0, reason: 'the directory is missing' }
   }
   for (const name of names) {
     if (/-offset-checkpoint$/.test(name)) {
@@ -61,13 +61,13 @@ export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<
         kind: 'note',
         file: path,
         position: 0,
-        reason: `renamed to be deleted or kept (${parsed.stage}), so not checked`,
+        reason: `not checked, because it was renamed to be deleted or kept (${parsed.stage})`,
       }
       continue
     }
     const replica = folders.get(name)
     if (replica?.restart) {
-      const reason = `the next start removes all records, and continues at offset ${replica.startOffset}`
+      const reason = `the next startup removes all records and continues at offset ${replica.startOffset}`
       yield { kind: 'note', file: path, position: 0, reason }
       continue
     }
@@ -82,7 +82,8 @@ async function* checkCopy(
   root: string,
   identity: FolderIdentity,
 ): AsyncGenerator<StorageFinding> {
-  const reason = 'it was copied while its broker ran; the next start serves the intact part of each partition'
+  const reason =
+    'it was copied while its broker was running; the next startup serves the intact part of each partition'
   yield { kind: 'note', file: root, position: 0, reason }
   for await (const { folder, log } of surveyDirectory(disk, root, identity)) {
     const { damage, segments, cutAt = 0 } = log

@@ -172,7 +172,7 @@ test.each([
     await (end === 'stop' ? one.close() : one.directory.checkpoint())
     one = await openOneLog({}, { disk: one.disk.crash() })
     expect(retry()).toEqual(duplicates)
-    expect(() => one.log.producers.check(batches[0]!, 0)).toThrow('begins at 0')
+    expect(() => one.log.producers.check(batches[0]!, 0)).toThrow('starts at 0')
   }
 })
 

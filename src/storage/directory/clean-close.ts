@@ -27,7 +27,7 @@ export async function closeCleanly(
   const say = () =>
     logger.warn(
       { event: 'stop-waits', directory: root },
-      `waiting for the disk of ${root}, which has not yet written everything; a second signal stops the broker at once`,
+      `waiting for the disk of ${root} to finish writing; send a second signal to stop the broker immediately`,
     )
   const timer = clock.after(SLOW_STOP_MS, say, 'slow-stop')
   try {
@@ -38,6 +38,6 @@ export async function closeCleanly(
   }
   if (!isQuiet) return
   await checkpoints.finish().catch(error => {
-    logger.error({ event: 'last-checkpoint', error: String(error) }, 'could not write the last checkpoint')
+    logger.error({ event: 'last-checkpoint', error: String(error) }, 'could not write the final checkpoint')
   })
 }

@@ -68,16 +68,16 @@ test('a folder that Apache Kafka has only formatted is to be emptied, and a used
   await disk.makeDirectory('/data')
   await replaceFile(disk, '/data/meta.properties', Buffer.from('version=1\nnode.id=1\ncluster.id=c\n'))
   await replaceFile(disk, '/data/bootstrap.checkpoint', Buffer.alloc(1))
-  await expect(open(disk)).rejects.toThrow('needs no format step: empty the folder')
+  await expect(open(disk)).rejects.toThrow('needs no format step: empty the directory')
   await disk.makeDirectory('/data/__cluster_metadata-0')
   await replaceFile(disk, '/data/__cluster_metadata-0/00000000000000000000.log', Buffer.alloc(1))
-  await expect(open(disk)).rejects.toThrow('`loggerhead import /data` takes it over')
+  await expect(open(disk)).rejects.toThrow('`loggerhead import /data` to import it')
 })
 
 test('the folder of a whole cluster is refused with the name of the folder of a broker', async () => {
   const disk = new MemoryDisk()
   await openAll(disk, ['/cluster/1'])
-  await expect(requireIdentity(disk, '/cluster')).rejects.toThrow('name one of them, such as /cluster/1.')
+  await expect(requireIdentity(disk, '/cluster')).rejects.toThrow('specify one of them, such as /cluster/1.')
 })
 
 test('a cluster id with padding is written as Kafka writes it, and can be read again', async () => {
@@ -162,7 +162,9 @@ describe('a folder is refused, and stays unlocked, when', () => {
 
   test('Kafka wrote it', async () => {
     const disk = await folder(text => text.replace(/loggerhead.*\n/, ''))
-    expect(await refusal(disk)).toMatch(/written by Apache Kafka.*`loggerhead import \/data`.*empty folder/)
+    expect(await refusal(disk)).toMatch(
+      /written by Apache Kafka.*`loggerhead import \/data`.*empty directory/,
+    )
   })
 
   test.each([
@@ -176,7 +178,7 @@ describe('a folder is refused, and stays unlocked, when', () => {
     const disk = new MemoryDisk({ folders: ['/data/orders-0'] })
     await replaceFile(disk, '/data/orders-0/00000000000000000000.log', Buffer.from('records'))
     const before = await contentsOf(disk, '/data')
-    await expect(open(disk)).rejects.toThrow(/has partitions.*`loggerhead import \/data`/)
+    await expect(open(disk)).rejects.toThrow(/contains partitions.*`loggerhead import \/data`/)
     expect(await contentsOf(disk, '/data')).toEqual(before) // not even a lock file was created
     await replaceFile(disk, META, Buffer.from('cluster.id=cut off he'))
     expect(await refusal(disk)).toMatch(/no complete meta.properties/)
@@ -191,7 +193,7 @@ describe('a folder is refused, and stays unlocked, when', () => {
   test('it has lost its identity, and its old checkpoint has no copy', async () => {
     const disk = await folder(() => '')
     await writeCheckpoint(disk, '/data', { sequence: 1, isClean: true, replicas: [] })
-    expect(await refusal(disk)).toMatch(/written by Loggerhead, but its meta.properties is damaged/)
+    expect(await refusal(disk)).toMatch(/written by Loggerhead, but its meta.properties is corrupt/)
   })
 })
 
@@ -252,6 +254,8 @@ describe('with several folders', () => {
     const disk = new MemoryDisk({ folders: ['/copy'] })
     await used(disk, '/data')
     await replaceFile(disk, '/copy/meta.properties', await readWhole(disk, META))
-    await expect(openAll(disk, ['/data', '/copy'])).rejects.toThrow(/\/data and \/copy are the same folder/)
+    await expect(openAll(disk, ['/data', '/copy'])).rejects.toThrow(
+      /\/data and \/copy are the same directory/,
+    )
   })
 })

@@ -63,7 +63,7 @@ export class NotSingleError extends DataFolderError {}
 export function requireStandalone(root: string, brokers: number): void {
   if (brokers < 2) return
   throw new NotSingleError(
-    `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, use loggerhead restore.`,
+    `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the cluster secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, use loggerhead restore.`,
   )
 }
 
@@ -146,7 +146,7 @@ export async function openDataFolders(
     for (const index of [...roots.keys()].sort((a, b) => Number(isReplacing(a)) - Number(isReplacing(b)))) {
       const [owner, { root, identity }] = [found[index], folders[index]!]
       if (owner?.isLost) {
-        const text = `${root}/${META_FILE} was missing or damaged: it is restored from the checkpoint`
+        const text = `${root}/${META_FILE} was missing or corrupt, and was restored from the checkpoint`
         logger.warn({ event: 'identity-restored', directory: root }, text)
       }
       const isStored = isFinal(owner) && !owner.isLost && owner.identity.clusterUuid === clusterUuid
@@ -192,9 +192,9 @@ export async function requireIdentity(disk: Disk, root: string): Promise<FolderI
   if (owner.kind === 'other') throw await refusalOf(disk, root, owner)
   if (await disk.exists(`${root}/1/${META_FILE}`))
     throw new DataFolderError(
-      `${root} has a data folder for each broker: name one of them, such as ${root}/1.`,
+      `${root} contains one data directory per broker: specify one of them, such as ${root}/1.`,
     )
-  throw new DataFolderError(`${root} is not a data folder: it has no ${META_FILE}.`)
+  throw new DataFolderError(`${root} is not a data directory: it contains no ${META_FILE}.`)
 }
 
 /** Throws `LockedError` if a process has locked the folder. Changes no file. */
@@ -232,7 +232,9 @@ async function refuseTwoNames(disk: Disk, root: string, holder: string): Promise
   const lock = await disk.lock(root, holder).catch(() => undefined)
   if (!lock) return
   await lock.release()
-  throw new DataFolderError(`${root} is in log.dirs twice, under two names. List each folder once.`)
+  throw new DataFolderError(
+    `${root} appears in log.dirs twice, under different names. List each directory once.`,
+  )
 }
 
 /**
@@ -242,7 +244,7 @@ async function refuseTwoNames(disk: Disk, root: string, holder: string): Promise
 export async function findFolderOwner(disk: Disk, root: string): Promise<FolderOwner> {
   if (await disk.exists(`${root}/${INCOMPLETE_FILE}`)) {
     throw new DataFolderError(
-      `${root} is an unfinished backup. Make another one with \`loggerhead backup\`, in an empty folder.`,
+      `${root} is an unfinished backup. Run \`loggerhead backup\` again with an empty directory.`,
     )
   }
   if (await disk.exists(`${root}/${RESTORING_FILE}`))
@@ -255,7 +257,7 @@ export async function findFolderOwner(disk: Disk, root: string): Promise<FolderO
   }
   if (meta?.writer === 'newer') {
     throw new DataFolderError(
-      `${root} has format version ${meta.formatVersion}; this program knows version ${FORMAT_VERSION}. Start the version that wrote it.`,
+      `${root} has format version ${meta.formatVersion}, but this version of Loggerhead supports format version ${FORMAT_VERSION}. Start the version that wrote it.`,
     )
   }
   if (!(await disk.exists(root))) return { kind: 'none' }
@@ -263,13 +265,13 @@ export async function findFolderOwner(disk: Disk, root: string): Promise<FolderO
   const hasJournal = (await listJournalFiles(disk, `${root}/journal`)).length > 0
   if ((checkpoint || hasJournal) && meta?.writer === 'kafka') {
     throw new DataFolderError(
-      `${root} has data of Loggerhead, but its ${META_FILE} was written by Apache Kafka. Remove that file and start again: the correct one is restored from the checkpoint.`,
+      `${root} contains Loggerhead data, but its ${META_FILE} was written by Apache Kafka. Remove that file and start again: the correct one will be restored from the checkpoint.`,
     )
   }
   if (checkpoint?.identity) return { kind: 'loggerhead', identity: checkpoint.identity, isLost: true }
   if (checkpoint || hasJournal) {
     throw new DataFolderError(
-      `${root} was written by Loggerhead, but its ${META_FILE} is ${bytes ? 'damaged' : 'missing'}, and no checkpoint has a copy. Restore the file from a backup.`,
+      `${root} was written by Loggerhead, but its ${META_FILE} is ${bytes ? 'corrupt' : 'missing'}, and no checkpoint contains a copy. Restore the file from a backup.`,
     )
   }
   if (meta?.writer === 'kafka') return { kind: 'other', hasMeta: true }
@@ -318,7 +320,7 @@ async function identify(
     const twin = owners.findIndex(one => one?.identity.directoryId === directoryId)
     if (twin === index) continue
     throw new DataFolderError(
-      `${roots[twin]} and ${roots[index]} are the same folder, or one is a copy of the other (directory.id=${directoryId}). List only one of them in log.dirs.`,
+      `${roots[twin]} and ${roots[index]} are the same directory, or one is a copy of the other (directory.id=${directoryId}). List only one of them in log.dirs.`,
     )
   }
   await requireOneUuid(disk, roots, owners)
@@ -388,12 +390,12 @@ async function refusalOf(
 ): Promise<DataFolderError> {
   if (await isOnlyFormatted(disk, root))
     return new DataFolderError(
-      `${root} was formatted for Apache Kafka, and has no records. Loggerhead needs no format step: empty the folder, and start again. To keep the cluster id, set loggerhead.cluster.id.`,
+      `${root} was formatted for Apache Kafka and contains no records. Loggerhead needs no format step: empty the directory and start again. To keep the cluster id, set loggerhead.cluster.id.`,
     )
   return new DataFolderError(
     hasMeta
-      ? `${root} was written by Apache Kafka. \`loggerhead import ${root}\` takes it over. Or choose an empty folder (log.dirs).`
-      : `${root} has partitions, but no complete ${META_FILE} that says who wrote them. If Apache Kafka wrote them, \`loggerhead import ${root}\` takes them over. Or choose an empty folder (log.dirs).`,
+      ? `${root} was written by Apache Kafka. Run \`loggerhead import ${root}\` to import it, or choose an empty directory (log.dirs).`
+      : `${root} contains partitions, but no complete ${META_FILE} that shows what wrote them. If Apache Kafka wrote them, run \`loggerhead import ${root}\` to import them. Otherwise, choose an empty directory (log.dirs).`,
   )
 }
 
@@ -409,8 +411,8 @@ async function requireSame(
     // In a cluster, another node.id would make two brokers of the same id.
     const remedy =
       wanted.newClusterId === undefined
-        ? `Set node.id=${found.nodeId} or choose another folder.`
-        : `Start node ${wanted.nodeId} with its own folder or with an empty one (log.dirs).`
+        ? `Set node.id=${found.nodeId} or choose another directory.`
+        : `Start node ${wanted.nodeId} with its own directory or an empty one (log.dirs).`
     throw new DataFolderError(
       `${root} belongs to node ${found.nodeId}, but node.id is ${wanted.nodeId}. ${remedy}`,
     )
@@ -418,7 +420,7 @@ async function requireSame(
   if (wanted.clusterId !== undefined && isFinal(owner) && found.clusterId !== wanted.clusterId) {
     const setting = `loggerhead.cluster.id${wanted.clusterIdOrigin ? ` (${wanted.clusterIdOrigin})` : ''}`
     throw new DataFolderError(
-      `${root} belongs to cluster ${found.clusterId}, not to ${wanted.clusterId}. Remove the setting ${setting}, or choose another folder (log.dirs).`,
+      `${root} belongs to cluster ${found.clusterId}, not to ${wanted.clusterId}. Remove the setting ${setting}, or choose another directory (log.dirs).`,
     )
   }
 }
@@ -430,6 +432,6 @@ function notSiblings(
   other: FolderIdentity,
 ): DataFolderError {
   return new DataFolderError(
-    `${first} belongs to ${formatClusterIdentity(one)}, and ${second} to ${formatClusterIdentity(other)}. All folders in log.dirs must belong to the same cluster: put the wrong one aside, and replace it by the right one or by an empty one.`,
+    `${first} belongs to ${formatClusterIdentity(one)}, and ${second} to ${formatClusterIdentity(other)}. All directories in log.dirs must belong to the same cluster: move the wrong one aside, and replace it with the right one or an empty one.`,
   )
 }

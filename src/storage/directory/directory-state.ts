@@ -22,9 +22,10 @@ export interface DirectoryState {
 }
 
 const REMEDY =
-  `Move ${CHECKPOINT_FILE} and the folder ${JOURNAL_FOLDER} away: the next start then reads every partition from its own files. ` +
-  'A node of a cluster then gets its replicas from the others again. A broker without others loses the records that only the ' +
-  'journal had, and deleted records may reappear, so restore a backup instead if there is a recent one'
+  `Move ${CHECKPOINT_FILE} and the directory ${JOURNAL_FOLDER} aside: the next startup then reads ` +
+  'every partition from its own files. A node in a cluster fetches its replicas from the other nodes ' +
+  'again. A single broker loses the records that were only in the journal, and deleted records may ' +
+  'reappear, so restore a recent backup instead if you have one'
 
 const KEPT_JOURNAL = `${JOURNAL_FOLDER}.damaged`
 
@@ -44,7 +45,7 @@ export async function readDirectoryState(
   const contents = await readJournal(disk, folder, directoryId, checkpoint)
   const { damage } = contents
   if (damage && !toleratesDamage) {
-    const remedy = `Acknowledged records may be missing. Put the file back, or restore a backup. To go on with the records that are left: loggerhead repair ${root} --copy`
+    const remedy = `Acknowledged records may be missing. Put the file back, or restore a backup. To continue with the remaining records, run: loggerhead repair ${root} --copy`
     throw new CorruptionError(damage.file, damage.position, `${damage.reason}. ${remedy}`)
   }
   // Early versions did not list the files.
@@ -63,7 +64,7 @@ export async function keepDamagedJournal(
   const [folder, kept] = [`${root}/${JOURNAL_FOLDER}`, `${root}/${KEPT_JOURNAL}.${Math.floor(clock.wall())}`]
   logger.error(
     { event: 'journal-damaged', directory: root, file, position },
-    `${message}. The replicas in ${root} do not vote until the others have filled them again. A partition without other replicas may have lost its newest records. What is left of the journal is kept in ${kept}`,
+    `${message}. The replicas in ${root} will not vote until they have been rebuilt from the other replicas. A partition without other replicas may have lost its newest records. The remains of the journal are kept in ${kept}`,
   )
   await disk.makeDirectory(folder)
   await disk.rename(folder, kept)

@@ -374,7 +374,7 @@ describe('a read', () => {
     const one = await openCold()
     for (const bytes of [0, 10, 70]) {
       one.disk.fail({ on: 'read', path: '.log', bytes, times: 4 })
-      await expect(keysOf(one)).rejects.toThrow(/cut short/)
+      await expect(keysOf(one)).rejects.toThrow(/truncated/)
       for (let i = 0; i < 4; i++) await keysOf(one).catch(() => {})
       expect(await keysOf(one)).toEqual(['a', 'b', 'c'])
     }

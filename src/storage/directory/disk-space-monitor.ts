@@ -217,7 +217,7 @@ export class DiskSpaceMonitor {
     if (state.isRefusing) this.#askForSpace(state, !wasRefusing)
     if (!state.isRefusing && wasRefusing) {
       const fields = { event: 'disk-space-back', directory: state.root, availableBytes }
-      this.#options.logger.info(fields, `producers may write to ${state.root} again`)
+      this.#options.logger.info(fields, `producers can write to ${state.root} again`)
     }
   }
 
@@ -233,7 +233,7 @@ export class DiskSpaceMonitor {
     const { root, availableBytes, totalBytes } = state
     this.#options.logger.warn(
       { event: 'disk-nearly-full', directory: root, availableBytes, totalBytes },
-      `the disk of ${root} is ${Math.round(used * 100)} % full: ${(availableBytes / GIB).toFixed(1)} GiB are free`,
+      `the disk of ${root} is ${Math.round(used * 100)} % full: ${(availableBytes / GIB).toFixed(1)} GiB free`,
     )
   }
 
@@ -241,7 +241,7 @@ export class DiskSpaceMonitor {
     const { root, availableBytes, reserveBytes } = state
     this.#options.logger.error(
       { event: 'disk-reserve-reached', directory: root, availableBytes, reserveBytes },
-      `${refusal(state)}: producers are refused until space is free`,
+      `${refusal(state)}: produce requests are rejected until space is freed`,
     )
   }
 
@@ -260,7 +260,7 @@ export class DiskSpaceMonitor {
     state.isUnknown = true
     this.#options.logger.warn(
       { event: 'disk-space-unknown', directory: state.root, error: String(error) },
-      `the free space of ${state.root} is unknown; producers are limited as before`,
+      `cannot determine the free space in ${state.root}; the limits on producers stay as they were`,
     )
   }
 }
@@ -280,5 +280,5 @@ function isBelow(availableBytes: number, line: number, wasBelow: boolean): boole
 }
 
 function refusal({ root, availableBytes, reserveBytes }: State): string {
-  return `${root} has ${availableBytes} bytes left, and its reserve is ${reserveBytes}`
+  return `${root} has ${availableBytes} bytes free, and its reserve is ${reserveBytes}`
 }

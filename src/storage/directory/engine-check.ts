@@ -42,7 +42,7 @@ async function* checkLog(disk: Disk, folder: string, kind: 'lsm' | 'btree'): Asy
         kind: 'note',
         file: torn.file,
         position: torn.position,
-        reason: 'a torn write, which the next start removes',
+        reason: 'a torn write, which the next startup removes',
       }
   } catch (error) {
     yield findingOf(error)

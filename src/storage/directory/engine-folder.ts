@@ -75,5 +75,5 @@ export async function openEngine(
 export async function* checkEngineFolder(disk: Disk, folder: string): AsyncGenerator<StorageFinding> {
   const { checkEngine } = await import('./engine-check.ts')
   for await (const { file, position, reason } of checkEngine(disk, folder))
-    yield { kind: 'note', file, position, reason: `${reason}; the next start rebuilds the engine` }
+    yield { kind: 'note', file, position, reason: `${reason}; the next startup rebuilds the engine` }
 }

@@ -26,7 +26,7 @@ export async function findEngineLeftovers(
   const kind = hasTables ? 'lsm' : expected
   if (kind)
     return new CorruptionError(`${folder}/${kind === 'lsm' ? MANIFEST_NAME : TREE_FILE}`, 0, 'it is missing')
-  const reason = `it has the log of a store, but neither ${TREE_FILE} (a B+tree) nor ${MANIFEST_NAME} (an LSM tree)`
+  const reason = `it contains a store's log, but neither ${TREE_FILE} (a B+tree) nor ${MANIFEST_NAME} (an LSM tree)`
   return new CorruptionError(folder, 0, reason)
 }
 

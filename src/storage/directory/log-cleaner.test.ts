@@ -457,7 +457,7 @@ describe('a segment that is missing after a compacted one', () => {
     const { disk, clock, close } = await openWithGap()
     await close()
     const findings = await Array.fromAsync(checkDirectory(disk, ROOT))
-    expect(findings).toMatchObject([{ reason: 'the segment should begin at offset 6' }])
+    expect(findings).toMatchObject([{ reason: 'the segment should start at offset 6' }])
     const cut = (position: number) =>
       repairPartition({
         disk,
@@ -467,7 +467,7 @@ describe('a segment that is missing after a compacted one', () => {
         cutAt: { segment: undefined, position },
       })
     await expect(cut(1_000)).rejects.toThrow(
-      'it should begin at offset 6; use --cut-at 00000000000000000007.log:0',
+      'it should start at offset 6; use --cut-at 00000000000000000007.log:0',
     )
     expect(await cut(0)).toMatchObject({ endOffset: 6 })
     expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])

@@ -363,7 +363,7 @@ export class LogCleaner {
     this.#count(cleaned)
     logger.info(
       { event: 'compaction', partition: log.folder, ...cleaned, ms: Math.round(clock.mono() - begun) },
-      `${log.folder} is compacted up to ${cleaned.cleanedTo}`,
+      `compacted ${log.folder} up to offset ${cleaned.cleanedTo}`,
     )
   }
 
@@ -414,8 +414,9 @@ export class LogCleaner {
     }
     const fields = { event: 'compaction-failed', partition: log.folder, error: String(error) }
     const { logger } = this.#options
-    if (mayPass) logger.limited(`compaction ${directory.root}`, fields, 'compaction will be tried again')
-    else logger.error(fields, `${log.folder} is no longer compacted: ${String(error)}`)
+    if (mayPass)
+      logger.limited(`compaction ${directory.root}`, fields, 'compaction failed and will be retried')
+    else logger.error(fields, `stopped compacting ${log.folder}: ${String(error)}`)
   }
 }
 

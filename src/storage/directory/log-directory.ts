@@ -171,7 +171,7 @@ export class LogDirectory {
     this.#folders = new PartitionFolders(disk, root, logger)
     this.#isClean = checkpoint?.isClean ?? false
     if (checkpoint && !checkpoint.isClean) {
-      const text = `${root} was not closed cleanly. No synced record is lost, unless the disk has also damaged its last writes`
+      const text = `${root} was not shut down cleanly. No synced record is lost, unless the disk also corrupted its last writes`
       logger.info({ event: 'unclean-shutdown', directory: root }, text)
     }
     this.#hadCheckpoint = checkpoint !== undefined
@@ -285,7 +285,7 @@ export class LogDirectory {
     const path = this.#keptJournal
     return (
       path &&
-      `${path} is a damaged journal: partitions without other replicas may have lost their newest records. Delete it to end this warning`
+      `${path} is a corrupt journal: partitions without other replicas may have lost their newest records. Delete it to clear this warning`
     )
   }
 

@@ -16,8 +16,8 @@ export function takeOffline(log: PartitionLog, damage: CorruptionError, logger: 
   logger.error(
     { event: 'log-damaged', partition: log.folder, file: damage.file, position: damage.position },
     damage instanceof LogRefusedError
-      ? `${damage.message}. The partition ${log.folder} is offline.`
-      : `${damage.message}; this replica is offline. If other brokers have the partition, they replace it. Otherwise, \`loggerhead check\` shows the damage, and \`loggerhead repair\` can cut it.`,
+      ? `${damage.message}. Partition ${log.folder} is offline.`
+      : `${damage.message}; this replica is offline. If other brokers have the partition, it is rebuilt from them. Otherwise, run \`loggerhead check\` to see the corruption, and \`loggerhead repair\` to truncate the log.`,
   )
 }
 
@@ -28,12 +28,12 @@ export function takeOffline(log: PartitionLog, damage: CorruptionError, logger: 
 export function takeAbsentOffline(log: PartitionLog, directoryId: string, logger: Logger): void {
   const text =
     directoryId === LOST_DIRECTORY
-      ? `${log.folder} was in none of the folders that were imported`
-      : `${log.folder} is in the log directory ${directoryId}, which this broker does not have`
+      ? `${log.folder} was not in any of the imported directories`
+      : `${log.folder} is in log directory ${directoryId}, which this broker does not have`
   log.markDamaged(new Error(text))
   logger.error(
     { event: 'log-dir-missing', partition: log.folder, directoryId },
-    `${text}; the partition is offline. Add its folder to log.dirs again, or delete the topic.`,
+    `${text}; the partition is offline. Add its directory back to log.dirs, or delete the topic.`,
   )
 }
 

@@ -58,7 +58,7 @@ describe.each([
       })
       expect(() => one.log.read(0, 1_000, 10, true)).toThrow(remedy)
       expect(lines).toEqual([expect.stringMatching(remedy)])
-      expect(lines[0]).toContain(position === 0 ? LOG : `${LOG} from position ${position} on`)
+      expect(lines[0]).toContain(position === 0 ? LOG : `${LOG} from position ${position}:`)
       await one.close()
       disk = start === 1 ? disk.crash() : disk.kill()
       expect(await readWhole(disk, LOG)).toEqual(segment)
@@ -84,7 +84,7 @@ test('a damaged old message is not mistaken for a torn tail when others follow',
   segment[11]! ^= 1 // changes the size of the first message
   const disk = await foundFolder(segment)
   const one = await openOneLog({}, { disk })
-  expect(one.log.damage?.message).toMatch(/damaged at position 0/)
+  expect(one.log.damage?.message).toMatch(/corrupt at position 0/)
   await one.close()
   expect(await readWhole(disk.kill(), LOG)).toEqual(segment)
 })

@@ -81,7 +81,7 @@ class PartitionCheck {
   async #checkMetadata(): Promise<void> {
     const topicId = await this.#parse(PARTITION_METADATA_FILE, parsePartitionMetadata)
     if (topicId && this.#replica && !topicId.equals(this.#replica.topicId)) {
-      this.#report(PARTITION_METADATA_FILE, 0, 'its topic id differs from that in the checkpoint')
+      this.#report(PARTITION_METADATA_FILE, 0, 'its topic id does not match the checkpoint')
     }
   }
 
@@ -148,7 +148,7 @@ class PartitionCheck {
       // A gap before the start offset does not matter. A power cut can cause such a gap after the start
       // offset has moved.
       if (due !== undefined && base !== due && base > startOffset && base < (known?.endOffset ?? 0)) {
-        this.#report(segmentName(base, '.log'), 0, `the segment should begin at offset ${due}`)
+        this.#report(segmentName(base, '.log'), 0, `the segment should start at offset ${due}`)
       }
       const guard = isLast ? undefined : await this.#parse(segmentName(base, '.guard'), SegmentGuard.parse)
       const end = await this.#checkSegment(base, guard)
@@ -296,6 +296,6 @@ class PartitionCheck {
       : !isLast
     const file = segmentName(base, '.log')
     if (isKnown || otherFormat) this.#report(file, position, reason!)
-    else this.#report(file, position, `${reason}: a torn tail, which the next start truncates`, 'note')
+    else this.#report(file, position, `${reason}: a torn tail, which the next startup truncates`, 'note')
   }
 }

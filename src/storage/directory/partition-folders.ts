@@ -159,7 +159,7 @@ export class PartitionFolders {
   /** Renames and keeps the folder of a topic that is missing in the metadata, but was not deleted. */
   async keepStray(folder: string, replica: ReplicaCheckpoint): Promise<void> {
     if (await this.#disk.exists(`${this.#root}/${folder}`))
-      await this.#keep(folder, replica, 'is not in the metadata that this node has so far')
+      await this.#keep(folder, replica, "is not in this node's current metadata")
   }
 
   /** Renames and keeps the folder of a damaged replica, so that a new replica can take its place. */
@@ -168,7 +168,7 @@ export class PartitionFolders {
     const { topic, partition, topicId } = replica
     const name = brokenFolderName(topic, partition, topicId.toString('hex'))
     if (stage === 'stray' || (await this.#disk.exists(`${this.#root}/${name}`)))
-      await this.#keep(folder, replica, 'has records that its new replica may lack', false)
+      await this.#keep(folder, replica, 'contains records that its new replica may lack', false)
     else await this.#rename(folder, name)
   }
 
@@ -208,7 +208,7 @@ export class PartitionFolders {
     mayComeBack = true,
   ): Promise<void> {
     const path = `${this.#root}/${folder}`
-    this.#logger.warn({ event: 'stray-folder', folder: path }, `${path} ${reason}: it is renamed and kept`)
+    this.#logger.warn({ event: 'stray-folder', folder: path }, `${path} ${reason}: renaming and keeping it`)
     const id = topicId.toString('hex')
     let name = strayFolderName(topic, partition, id)
     // If an older folder of the replica already has this name, a number replaces the end of the topic id.

@@ -98,7 +98,7 @@ test('a cut at the beginning of a segment leaves it empty', async () => {
 test('a log with a missing segment is cut before the gap', async () => {
   const disk = (await closedFolder()).crash()
   await disk.remove(fileOf(2))
-  await expect(repair(disk, 1, 4)).rejects.toThrow(/should begin at offset 2; use --cut-at 0+4\.log:0$/)
+  await expect(repair(disk, 1, 4)).rejects.toThrow(/should start at offset 2; use --cut-at 0+4\.log:0$/)
   const { endOffset } = await repair(disk, 0, 4)
   expect(endOffset).toBe(2)
   expect(await keysIn(disk)).toEqual(['0 k0', '1 k1'])

@@ -80,7 +80,7 @@ export async function repairPartition(options: PartitionRepairOptions): Promise<
   try {
     const identity = await requireIdentity(disk, root)
     if (await isLiveCopy(disk, root, identity)) {
-      const text = `${root} was copied while its broker ran. First restore the copy: loggerhead repair ${root}`
+      const text = `${root} was copied while its broker was running. Restore the copy first: loggerhead repair ${root}`
       throw new DataFolderError(text)
     }
     const repair = async (disk: Disk) => {
@@ -120,11 +120,15 @@ class Repair {
     const { target, end } = await this.#readUpTo(bases, chosen, replica)
     if (end.reason && !this.#options.cutAt) {
       const file = `${this.#path}/${segmentName(target, '.log')}`
-      throw new CorruptionError(file, end.position, `${end.reason}; use --cut-at to say where to cut`)
+      throw new CorruptionError(
+        file,
+        end.position,
+        `${end.reason}; use --cut-at to specify where to truncate`,
+      )
     }
     if (end.offset < replica.startOffset) {
       throw new DataFolderError(
-        `${folder} begins at offset ${replica.startOffset}: it cannot end at ${end.offset}.`,
+        `${folder} starts at offset ${replica.startOffset}, so it cannot end at ${end.offset}.`,
       )
     }
     const reached = Math.max(replica.endOffset, replica.known?.endOffset ?? 0)
@@ -180,7 +184,7 @@ class Repair {
     const { cutAt } = this.#options
     if (cutAt?.position !== 0 || cutAt.segment !== undefined)
       throw new DataFolderError(
-        `${this.#path} has no segments. Put them back, or go on without them: --cut-at 0`,
+        `${this.#path} has no segments. Put them back, or continue without them: --cut-at 0`,
       )
     await makePartitionFolder(this.#disk, this.#path, topicId)
     await replaceFile(this.#disk, `${this.#path}/${segmentName(startOffset, '.log')}`, Buffer.alloc(0))
@@ -206,7 +210,7 @@ class Repair {
       : bases.at(-1)
     if (base === undefined || !bases.includes(base)) {
       throw new DataFolderError(
-        `${this.#path} has no segment that could be cut. Name one as SEGMENT:POSITION.`,
+        `${this.#path} has no segment that can be truncated. Specify one as SEGMENT:POSITION.`,
       )
     }
     return base
@@ -232,7 +236,7 @@ class Repair {
       const file = `${this.#path}/${name}`
       if (segment !== due && segment > startOffset) {
         if (segment === target && this.#options.cutAt?.position === 0) break
-        throw new CorruptionError(file, 0, `it should begin at offset ${due}; use --cut-at ${name}:0`)
+        throw new CorruptionError(file, 0, `it should start at offset ${due}; use --cut-at ${name}:0`)
       }
       const guard = await readIfExists(this.#disk, `${this.#path}/${segmentName(segment, '.guard')}`)
       const mayHaveGaps = isUnread || guard !== undefined
@@ -243,7 +247,8 @@ class Repair {
       const end = await this.#readSegment(segment, limit, mayHaveGaps)
       last = { target: segment, end }
       if (segment === target) break
-      if (end.reason) throw new CorruptionError(file, end.position, `${end.reason}; cut there or earlier`)
+      if (end.reason)
+        throw new CorruptionError(file, end.position, `${end.reason}; truncate there or earlier`)
       due = mayHaveGaps
         ? Math.min(bases[bases.indexOf(segment) + 1]!, guardEndOffsetOf(guard) ?? Infinity)
         : end.offset

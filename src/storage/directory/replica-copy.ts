@@ -136,7 +136,7 @@ export class ReplicaCopy {
         this.#requireWanted()
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, end - at))
         const bytes = await source.read(at, chunk)
-        if (bytes === 0) throw new CorruptionError(source.path, at, 'the file is cut short')
+        if (bytes === 0) throw new CorruptionError(source.path, at, 'the file is truncated')
         await target.write(at, [chunk.subarray(0, bytes)])
         at += bytes
         this.#copiedBytes.set(baseOffset, at)
@@ -176,9 +176,9 @@ export class ReplicaCopy {
 
   #requireWanted(): void {
     if (this.#isStopped || this.#log.isClosed)
-      throw new CopyStoppedError(`${this.folder} is no longer wanted`)
+      throw new CopyStoppedError(`${this.folder} is no longer needed`)
     if (this.#log.rewinds !== this.#rewinds)
-      throw new Error('its leader has replaced records that were already copied; move it again')
+      throw new Error('its leader replaced records that were already copied; retry the move')
   }
 }
 

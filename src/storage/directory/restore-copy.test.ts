@@ -97,9 +97,9 @@ test('a copy serves its whole part, reports missing records, and reuses no offse
     'missing: offsets 3 to 5',
   ])
   expect(await restore(one, copy)).toEqual([
-    `copy-found: ${ROOT} was copied while its broker ran: all of it is read. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`,
-    'copy-incomplete: events-0 lacks offsets 3 to 5',
-    `copy-remains: records that follow missing ones are kept in ${ROOT}/copy-remains, but not served`,
+    `copy-found: ${ROOT} was copied while its broker was running: reading all of it. Its files date from different moments, so transactions may be incomplete and compacted topics may be missing keys`,
+    'copy-incomplete: events-0 is missing offsets 3 to 5',
+    `copy-remains: records after the missing ones are kept in ${ROOT}/copy-remains, but not served`,
   ])
   expect(await findingsOf(copy)).toEqual([])
   const restored = await openOneLog({}, { disk: copy })
@@ -125,7 +125,7 @@ test('a wrong byte is damage in a copy too, and is not cut', async () => {
   expect(await findingsOf(copy)).toContainEqual(expect.stringMatching(/^damage: CRC/))
   await restore(one, copy)
   const { log } = await openOneLog({}, { disk: copy })
-  expect(log.damage?.message).toMatch(/is damaged at position 0/)
+  expect(log.damage?.message).toMatch(/is corrupt at position 0/)
   expect(await readWhole(copy, FIRST)).toEqual(bytes)
 })
 
@@ -156,7 +156,7 @@ test('a partition of a copy is not cut before the whole copy is restored', async
   const one = await openOriginal()
   const copy = await copyOf(one)
   const options = { disk: copy, clock: one.clock, root: ROOT, folder: 'events-0' }
-  await expect(repairPartition({ ...options, cutAt: undefined })).rejects.toThrow(/First restore the copy/)
+  await expect(repairPartition({ ...options, cutAt: undefined })).rejects.toThrow(/Restore the copy first/)
 })
 
 test('a restoration that a crash has interrupted can be repeated, and loses nothing that was found before', {

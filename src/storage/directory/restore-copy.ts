@@ -60,21 +60,21 @@ const OFFSET_DELTA_MAX = 0x7fff_ffff
 export async function restoreIfCopied(offline: OfflineDirectory, logger: Logger): Promise<void> {
   const { disk, root, identity } = offline
   if (!(await isLiveCopy(disk, root, identity))) return
-  warnOfLiveCopy(root, 'all of it is read', logger)
+  warnOfLiveCopy(root, 'reading all of it', logger)
   for (const { name, missing } of await restoreCopy(offline)) {
     if (missing.length === 0) continue
-    const text = `${name} lacks ${describeRanges(missing)}`
+    const text = `${name} is missing ${describeRanges(missing)}`
     logger.warn({ event: 'copy-incomplete', partition: name, missing }, text)
   }
   if (await disk.exists(`${root}/${REMAINS_FOLDER}`)) {
-    const text = `records that follow missing ones are kept in ${root}/${REMAINS_FOLDER}, but not served`
+    const text = `records after the missing ones are kept in ${root}/${REMAINS_FOLDER}, but not served`
     logger.warn({ event: 'copy-remains', directory: root }, text)
   }
 }
 
 /** Logs what such a copy may lack without a trace. Health shows this event. */
 export function warnOfLiveCopy(root: string, state: string, logger: Logger): void {
-  const text = `${root} was copied while its broker ran: ${state}. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`
+  const text = `${root} was copied while its broker was running: ${state}. Its files date from different moments, so transactions may be incomplete and compacted topics may be missing keys`
   logger.warn({ event: 'copy-found', directory: root }, text)
 }
 

@@ -194,7 +194,7 @@ export class RetentionEnforcer {
     await log.moveStart(startOffset)
     this.#options.logger.info(
       { event: 'retention', partition: log.folder, from, to: log.startOffset },
-      `${log.folder} now begins at ${log.startOffset}${tier ? ' on the disk' : ''}`,
+      `${log.folder} now starts at offset ${log.startOffset}${tier ? ' on the local disk' : ''}`,
     )
   }
 
@@ -264,7 +264,7 @@ export class RetentionEnforcer {
       error: String(error),
     }
     const level = hasCode(error, 'ENOSPC') ? 'warn' : 'error'
-    this.#options.logger.limited(`retention ${root}`, fields, 'retention will be tried again', level)
+    this.#options.logger.limited(`retention ${root}`, fields, 'retention failed and will be retried', level)
   }
 }
 

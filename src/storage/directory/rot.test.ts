@@ -71,7 +71,7 @@ describe('a flipped bit below the checkpoint', () => {
       const disk = whole.crash()
       disk.flip(LOG, position, 1 << (position % 8))
       const one = await openOneLog({}, { disk })
-      await expect(linesIn(one), `position ${position}`).rejects.toThrow(/damaged at position/)
+      await expect(linesIn(one), `position ${position}`).rejects.toThrow(/corrupt at position/)
       expect(await sizeOf(disk, LOG)).toBe(size)
     }
   })
@@ -83,7 +83,7 @@ describe('a flipped bit below the checkpoint', () => {
     const slice = await log.read(0, 10_000, 4, true)
     expect(slice.nextOffset).toBe(2)
     expect(slice.parts.flatMap(part => [...batchPositions(part)])).toHaveLength(2)
-    await expect(log.read(2, 10_000, 4, true)).rejects.toThrow(/damaged at position/)
+    await expect(log.read(2, 10_000, 4, true)).rejects.toThrow(/corrupt at position/)
   })
 
   test('does not affect the offsets before and after it', async () => {
@@ -123,7 +123,7 @@ describe('a flipped bit below the checkpoint', () => {
       const disk = one.disk.crash()
       disk.flip(LOG, position)
       const reopened = await openOneLog(settings, { disk })
-      await expect(readAll(reopened.log), `position ${position}`).rejects.toThrow(/guard|damaged/)
+      await expect(readAll(reopened.log), `position ${position}`).rejects.toThrow(/guard|corrupt/)
     }
   })
 
@@ -172,8 +172,8 @@ describe('a direct write', () => {
     expect(lines).toEqual([
       expect.stringMatching(/^log-damaged: .*position 0: CRC.*loggerhead check.*loggerhead repair/),
     ])
-    expect(() => reopened.log.read(0, 1, 1, true)).toThrow(/damaged/)
-    expect(() => reopened.log.append(buildBatch(record('d')), 9)).toThrow(/damaged/)
+    expect(() => reopened.log.read(0, 1, 1, true)).toThrow(/corrupt/)
+    expect(() => reopened.log.append(buildBatch(record('d')), 9)).toThrow(/corrupt/)
     expect(await sizeOf(disk, LOG)).toBe(size)
     const again = await openOneLog({}, { ...DIRECT, disk: disk.crash() })
     expect(again.log.damage).toMatchObject({ file: LOG, position: 0 })
@@ -188,7 +188,7 @@ describe('a direct write', () => {
     const reopened = await openOneLog({}, { ...DIRECT, disk, logger })
     expect(await linesIn(reopened)).toEqual(['0 a=x', '1 a=A', '2 b=x', '3 b=B'])
     const bytes = size - (await sizeOf(disk, LOG))
-    expect(lines).toEqual([`torn-tail-cut: cut ${bytes} bytes of a torn tail`])
+    expect(lines).toEqual([`torn-tail-cut: truncated ${bytes} bytes of a torn write`])
     expect(reopened.log.term).toBeGreaterThan(one.log.term)
   })
 
@@ -255,7 +255,7 @@ describe('the journal', () => {
     await appendAll(one, 'a')
     const disk = one.disk.crash()
     await disk.remove(`${ROOT}/${CHECKPOINT_FILE}`)
-    await expect(openOneLog({}, { disk })).rejects.toThrow(/loggerhead-checkpoint is damaged.*missing/)
+    await expect(openOneLog({}, { disk })).rejects.toThrow(/loggerhead-checkpoint is corrupt.*missing/)
   })
 
   test('prevents the start when its version is newer', async () => {
@@ -284,7 +284,7 @@ describe('a missing or foreign file', () => {
     const disk = (await closedLog(settings, 'a', 'b')).crash()
     await disk.remove(LOG)
     const one = await openOneLog(settings, { disk })
-    expect(one.log.damage?.message).toMatch(/first segment, and the log begins at 0/)
+    expect(one.log.damage?.message).toMatch(/first segment, and the log starts at 0/)
   })
 
   test.each(['segment', 'folder'])('the last %s: the partition is damaged', async what => {

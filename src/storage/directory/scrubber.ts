@@ -160,7 +160,7 @@ export class Scrubber {
     } catch (error) {
       if (error instanceof SegmentGoneError || this.#isClosed || !log.isUsable) return
       const fields = { event: 'scrub-failed', segment: segment.path, error: String(error) }
-      this.#options.logger.limited('scrub', fields, `${segment.path} was not scrubbed: ${String(error)}`)
+      this.#options.logger.limited('scrub', fields, `could not scrub ${segment.path}: ${String(error)}`)
     }
   }
 
@@ -168,7 +168,7 @@ export class Scrubber {
     const { clock, bytesPerSecond } = this.#options
     const restMs = Math.min((clock.mono() - this.#wokeAt) * REST_RATIO, REST_MS_MAX)
     await this.#pause(Math.max((Math.max(bytes, READ_BYTES_MIN) / bytesPerSecond) * 1_000, restMs), false)
-    if (this.#isClosed) throw new Error('the broker stops')
+    if (this.#isClosed) throw new Error('the broker is shutting down')
     this.bytes += bytes
   }
 

@@ -141,7 +141,7 @@ describe.each(Object.keys(damages))('when it is %s,', damage => {
   test('the checkpoint of the directory prevents the start, and the message says what to do', async () => {
     const disk = whole.disk.afterCrash()
     await spoil(disk, `${ROOT}/${CHECKPOINT_FILE}`, damage)
-    await expect(openOneLog(SETTINGS, { disk })).rejects.toThrow(/Move .* away.* restore a backup/)
+    await expect(openOneLog(SETTINGS, { disk })).rejects.toThrow(/Move .* aside.* restore a recent backup/)
     await disk.rename(`${ROOT}/journal`, '/aside')
     if (damage !== 'missing') await disk.remove(`${ROOT}/${CHECKPOINT_FILE}`)
     expect(await look(await openOneLog(SETTINGS, { disk }))).toEqual(whole.seen)
@@ -169,7 +169,7 @@ test('repair cuts nothing without a position', async () => {
   disk.flip(log, length - 1)
   const { clock } = await openOneLog()
   const repair = repairPartition({ disk, clock, root: ROOT, folder: 'events-0', cutAt: undefined })
-  await expect(repair).rejects.toThrow(/use --cut-at to say where/)
+  await expect(repair).rejects.toThrow(/use --cut-at to specify where/)
   expect(await readWhole(disk, log)).toHaveLength(length)
 })
 

@@ -26,7 +26,7 @@ test('reports a batch that is cut off, or has an unknown kind of operation, as d
       expect(outcome()).toBeLessThan(whole)
     } catch (error) {
       expect(error).toBeInstanceOf(CorruptionError)
-      expect(String(error)).toMatch(/entry 7 is damaged/)
+      expect(String(error)).toMatch(/entry 7 is corrupt/)
     }
   }
   expect(() => decodeBatch(Buffer.from([9, 0, 0]), 'x')).toThrow(/no operation of kind 9/)

@@ -89,7 +89,7 @@ function readPart(bytes: Buffer, cursor: { at: number }, source: string): Buffer
   const start = cursor.at
   const length = readVarint(bytes, cursor)
   const end = cursor.at + length
-  if (!(end <= bytes.length)) throw new CorruptionError(source, start, 'an operation is cut off')
+  if (!(end <= bytes.length)) throw new CorruptionError(source, start, 'an operation is truncated')
   const part = bytes.subarray(cursor.at, end)
   cursor.at = end
   return part

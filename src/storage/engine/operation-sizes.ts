@@ -9,7 +9,7 @@ export function requireSizes(batch: readonly EngineOperation[]): void {
   let batchBytes = 0
   for (const operation of batch) batchBytes += operationBytes(operation)
   if (batchBytes > BATCH_BYTES_MAX)
-    throw new RangeError(`a batch has ${batchBytes} bytes; the maximum is ${BATCH_BYTES_MAX} bytes`)
+    throw new RangeError(`a batch is ${batchBytes} bytes; the maximum is ${BATCH_BYTES_MAX} bytes`)
   for (const operation of batch) {
     if (operation.type === 'deleteRange') {
       requireKeySize(operation.from)
@@ -19,7 +19,7 @@ export function requireSizes(batch: readonly EngineOperation[]): void {
     requireKeySize(operation.key)
     if (operation.type === 'put' && operation.value.length > VALUE_BYTES_MAX) {
       throw new RangeError(
-        `a value has ${operation.value.length} bytes; the maximum is ${VALUE_BYTES_MAX} bytes`,
+        `a value is ${operation.value.length} bytes; the maximum is ${VALUE_BYTES_MAX} bytes`,
       )
     }
   }
@@ -27,7 +27,7 @@ export function requireSizes(batch: readonly EngineOperation[]): void {
 
 function requireKeySize(key: Buffer): void {
   if (key.length > KEY_BYTES_MAX) {
-    throw new RangeError(`a key has ${key.length} bytes; the maximum is ${KEY_BYTES_MAX} bytes`)
+    throw new RangeError(`a key is ${key.length} bytes; the maximum is ${KEY_BYTES_MAX} bytes`)
   }
 }
 

@@ -82,9 +82,10 @@ export function* describeBase(bytes: Buffer, file: string): Iterable<DumpLine> {
 
 function openBase(bytes: Buffer, file: string): Omit<LogBase, 'producers'> & { snapshot: Buffer } {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
-  if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
+  if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is truncated')
   const votersEnd = HEADER_BYTES + body.readUInt32BE(12)
-  if (votersEnd > body.length) throw new CorruptionError(file, HEADER_BYTES, 'its voters are cut off')
+  if (votersEnd > body.length)
+    throw new CorruptionError(file, HEADER_BYTES, 'its list of voters is truncated')
   return {
     logStart: readStoredInt64(body, 0, file),
     epochBefore: body.readInt32BE(8),

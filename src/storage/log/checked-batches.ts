@@ -97,7 +97,7 @@ async function searchFrom(
       next = lastOffset + 1
       at += batchBytesOf(buffer, at)
     }
-    if (at === 0) throw new CorruptionError(segment.path, position, 'the file is cut short')
+    if (at === 0) throw new CorruptionError(segment.path, position, 'the file is truncated')
     position += at
   }
   if (mayHaveGaps) return undefined
@@ -128,7 +128,7 @@ export function checkBatches(
     if (at + batchBytesOf(buffer, at) > buffer.length) break
     if (next >= 0) requireNext(segment, buffer, at, place, next, mayHaveGaps)
     if (computeCrc(buffer, at) !== crcOf(buffer, at)) {
-      throw new CorruptionError(segment.path, place, 'the checksum of a record batch is wrong')
+      throw new CorruptionError(segment.path, place, 'record batch checksum mismatch')
     }
     const lastOffset = lastOffsetOf(buffer, at)
     if (lastOffset >= epochEnd) ({ epoch, endOffset: epochEnd } = epochs.spanAt(lastOffset))
@@ -143,10 +143,10 @@ export function checkBatches(
 function requireBatch(segment: LogSegment, buffer: Buffer, at: number, place: number, fileEnd: number): void {
   const bytes = batchBytesOf(buffer, at)
   if (bytes < BATCH_HEADER_BYTES || magicOf(buffer, at) !== 2 || !hasPlausibleOffset(buffer, at)) {
-    throw new CorruptionError(segment.path, place, 'no record batch begins here')
+    throw new CorruptionError(segment.path, place, 'no record batch starts here')
   }
   if (place + bytes > fileEnd)
-    throw new CorruptionError(segment.path, place, `a batch of ${bytes} bytes is cut short`)
+    throw new CorruptionError(segment.path, place, `a batch of ${bytes} bytes is truncated`)
 }
 
 function requireNext(

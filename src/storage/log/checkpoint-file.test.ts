@@ -44,7 +44,7 @@ test.each([
 
 test('says where the damage is', () => {
   expect(() => parseOffsetCheckpoint(Buffer.from('0\n2\na 0 5\nb x 7\n'), 'f')).toThrow(
-    'f is damaged at position 10',
+    'f is corrupt at position 10',
   )
 })
 

@@ -36,7 +36,7 @@ export function parseCheckpoint<Entry>(
 ): Entry[] {
   if (bytes.length === 0) return []
   const text = bytes.toString('latin1')
-  if (!text.endsWith('\n')) throw new CorruptionError(file, bytes.length, 'its last line is cut off')
+  if (!text.endsWith('\n')) throw new CorruptionError(file, bytes.length, 'its last line is truncated')
   const [version = '', count = '', ...lines] = text.slice(0, -1).split('\n')
   const versionNumber = parseUnsigned(version)
   if (versionNumber === undefined) throw new CorruptionError(file, 0, 'its first line is not a version')

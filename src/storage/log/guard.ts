@@ -107,7 +107,7 @@ export class SegmentGuard {
   static parse(bytes: Buffer, file: string): SegmentGuard {
     const { version, body } = openSealedFile(MAGIC, VERSION, bytes, file)
     const sumsEnd = body.length - (version === 1 ? 0 : END_BYTES)
-    if (sumsEnd < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
+    if (sumsEnd < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is truncated')
     const segmentBytes = readStoredInt64(body, 8, file)
     const blockBytes = body.readUInt32BE(16)
     const sums = body.subarray(HEADER_BYTES, sumsEnd)

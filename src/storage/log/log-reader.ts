@@ -320,7 +320,7 @@ async function readChecked(
 ): Promise<FilePiece> {
   const { buffer, ref, mayHaveGaps } = await segment.readPooled(position, length)
   try {
-    if (buffer.length < length) throw new CorruptionError(segment.path, position, 'the file is cut short')
+    if (buffer.length < length) throw new CorruptionError(segment.path, position, 'the file is truncated')
     const whole = checkBatches(log.epochs, segment, buffer, position, mayHaveGaps, fileEnd, first)
     return { buffer, ref, whole }
   } catch (error) {

@@ -492,7 +492,7 @@ export class LogSegment {
         while (at + BATCH_HEADER_BYTES <= buffer.length) {
           const bytes = batchBytesOf(buffer, at)
           if (bytes < BATCH_HEADER_BYTES || magicOf(buffer, at) !== 2 || !hasPlausibleOffset(buffer, at)) {
-            throw new CorruptionError(this.path, position + at, 'no record batch begins here')
+            throw new CorruptionError(this.path, position + at, 'no record batch starts here')
           }
           if (at + bytes > buffer.length) break
           yield { buffer, at, position: position + at }
@@ -501,7 +501,7 @@ export class LogSegment {
       } finally {
         ref.release()
       }
-      if (at === 0) throw new CorruptionError(this.path, position, 'a record batch is cut short')
+      if (at === 0) throw new CorruptionError(this.path, position, 'a record batch is truncated')
       position += at
     }
   }
@@ -653,7 +653,7 @@ export class LogSegment {
         parsed.truncateTo(cut.endOffset)
         parsedTimes.truncateTo(cut.endOffset)
         if (parsed.lastPosition >= cut.position)
-          throw new CorruptionError(this.path, 0, 'the index reaches past the end of the log')
+          throw new CorruptionError(this.path, 0, 'the index points past the end of the log')
       }
       await this.#checkLastEntry(parsed)
       this.adoptIndexes(parsed, parsedTimes)

@@ -412,7 +412,7 @@ export class LogWriter implements JournalSource {
 
   #requireSegment(baseOffset: number): LogSegment {
     const segment = this.#log.findSegment(baseOffset)
-    if (!segment) throw new Error(`segment ${baseOffset} of a log with appends is gone`)
+    if (!segment) throw new Error(`segment ${baseOffset} disappeared while records were being appended`)
     return segment
   }
 }

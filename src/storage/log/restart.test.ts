@@ -246,7 +246,7 @@ test('a copy that has old records is not completed', async () => {
   await copy.catchUp()
   await one.log.restartAt(baseAt(3))
   const replica = await one.directory.completeLog(one.log)
-  await expect(copy.finish(replica)).rejects.toThrow('its leader has replaced records')
+  await expect(copy.finish(replica)).rejects.toThrow('its leader replaced records')
 })
 
 test('the replica keeps its vote and its voters', async () => {

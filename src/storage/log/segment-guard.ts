@@ -65,6 +65,6 @@ export function warnOfUnprovenGap({ logger }: LogEnvironment, segment: GuardedSe
   if (from >= to) return
   logger.warn(
     { event: 'gap-unproven', file, from, to },
-    `${file} did not say where its segment ends. The offsets ${from} to ${to - 1} now count as compacted, which is right unless a segment file was lost`,
+    `${file} did not record where its segment ends. Offsets ${from} to ${to - 1} are now treated as compacted, which is correct unless a segment file was lost`,
   )
 }

@@ -101,8 +101,7 @@ export function segmentBasesIn(names: readonly string[]): number[] {
  */
 export function requireSegmentName(path: string): SegmentName {
   const parsed = parseSegmentName(path.slice(path.lastIndexOf('/') + 1))
-  if (!parsed)
-    throw new RangeError(`${path} is not named like a segment's file (20 digits and a known suffix)`)
+  if (!parsed) throw new RangeError(`${path} is not a valid segment file name (20 digits and a known suffix)`)
   return parsed
 }
 
@@ -157,8 +156,8 @@ export function validateTopicName(topic: string): string | undefined {
   if (topic.length === 0) return 'a topic name must not be empty'
   if (topic === '.' || topic === '..') return `a topic name must not be "${topic}"`
   if (topic.length > TOPIC_LENGTH_MAX)
-    return `a topic name has at most ${TOPIC_LENGTH_MAX} characters, not ${topic.length}`
+    return `a topic name can have at most ${TOPIC_LENGTH_MAX} characters, not ${topic.length}`
   if (!/^[a-zA-Z0-9._-]+$/.test(topic))
-    return 'a topic name consists of ASCII letters, digits, ".", "_" and "-"'
+    return 'a topic name can contain only ASCII letters, digits, ".", "_" and "-"'
   return undefined
 }

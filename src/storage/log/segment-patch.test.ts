@@ -47,7 +47,7 @@ test('a flipped bit at any place is found by a read, and is patched', async () =
   const damaged = one.log.damagedSegments
   for (let position = 0; position < whole.length; position += CASE_STEP) {
     one.disk.flip(path, position, 1 << (position % 8))
-    await expect(readBatches(one.log), `position ${position}`).rejects.toThrow('is damaged')
+    await expect(readBatches(one.log), `position ${position}`).rejects.toThrow('is corrupt')
     expect([...damaged]).toEqual([one.log.segments[0]])
     expect(await patchFirst(one, good)).toEqual({ batches: 1 })
     expect(await readWhole(one.disk, path)).toEqual(whole)
@@ -76,7 +76,7 @@ test('a patch whose copy has no room is refused before it fills the disk', async
   flip(1)
   const { totalBytes, availableBytes } = await one.disk.space('/')
   one.disk.quotaBytes = totalBytes - availableBytes + whole.length - 1
-  await expect(patchFirst(one, good)).rejects.toThrow(`its copy needs ${whole.length} bytes`)
+  await expect(patchFirst(one, good)).rejects.toThrow(`copying it requires ${whole.length} bytes`)
   one.disk.quotaBytes = totalBytes
   expect(await patchFirst(one, good)).toEqual({ batches: 1 })
 })
@@ -150,7 +150,7 @@ test('a truncation that meets damage reports it, and succeeds after the patch', 
   one.log.onLanded = () => {} // nothing more is committed
   await one.log.append(buildBatch([{ value: 'refused', timestamp: 1 }]), one.log.term).flight.landed
   one.disk.flip(path, batches[0]!.length + 16)
-  await expect(one.log.truncateTo(5)).rejects.toThrow('is damaged')
+  await expect(one.log.truncateTo(5)).rejects.toThrow('is corrupt')
   expect(one.log.damagedSegments.isEmpty).toBe(false)
   await patchFirst(one, good)
   await one.log.truncateTo(5)

@@ -206,7 +206,7 @@ class SegmentPatch {
     const { sizeBytes } = this.#segment
     const space = await this.#environment.disk.space(this.#log.root).catch(() => undefined)
     if (space && space.availableBytes < sizeBytes)
-      throw new Error(`its copy needs ${sizeBytes} bytes, and only ${space.availableBytes} are free`)
+      throw new Error(`copying it requires ${sizeBytes} bytes, but only ${space.availableBytes} are free`)
   }
 
   #requirePresent(): void {

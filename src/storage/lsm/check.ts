@@ -57,11 +57,12 @@ async function checkTable(disk: Disk, folder: string, description: LevelledTable
         throw damage(`key ${key.toString('hex')} is out of order`)
       if (Buffer.compare(key, description.from) < 0 || Buffer.compare(key, description.end) >= 0)
         throw damage(`key ${key.toString('hex')} is outside the range that the manifest has for the table`)
-      if (!table.mayContain(hashKey(key))) throw damage(`the filter does not know key ${key.toString('hex')}`)
+      if (!table.mayContain(hashKey(key)))
+        throw damage(`the filter does not contain key ${key.toString('hex')}`)
       if (cursor.kind === PUT_POINTER) {
         const pointer = decodePointer(cursor.value, cursor.valueStart)
         const { fileNumber } = pointer
-        if (!table.pointedBytes.has(fileNumber)) throw damage(`it does not name value file ${fileNumber}`)
+        if (!table.pointedBytes.has(fileNumber)) throw damage(`it does not list value file ${fileNumber}`)
         await context.values.read(pointer)
         pointed.set(fileNumber, (pointed.get(fileNumber) ?? 0) + bytesInFile(pointer))
       }
@@ -71,7 +72,7 @@ async function checkTable(disk: Disk, folder: string, description: LevelledTable
     for (const [number, bytes] of table.pointedBytes) {
       const found = pointed.get(number)
       if (found !== bytes)
-        throw damage(`it points to ${found} bytes of value file ${number}, and says ${bytes}`)
+        throw damage(`it points to ${found} bytes of value file ${number}, but declares ${bytes}`)
     }
     if (entries !== table.entries)
       throw damage(`it has ${entries} entries, and its footer says ${table.entries}`)
@@ -102,5 +103,5 @@ function requireNoOverlap(tables: readonly LevelledTable[], path: string): void 
 function missingAsDamage(error: unknown): unknown {
   if (!hasCode(error, 'ENOENT')) return error
   const path = String((error as NodeJS.ErrnoException).path)
-  return new CorruptionError(path, 0, 'the manifest names it, and it is missing')
+  return new CorruptionError(path, 0, 'it is listed in the manifest, but missing')
 }

@@ -280,7 +280,7 @@ function wholeEnd(bytes: Buffer, position: number): number | undefined {
 function requireNothingAfter(bytes: Buffer, position: number, path: string): void {
   for (let at = position + 1; at + HEADER_BYTES <= bytes.length; at++) {
     if (wholeEnd(bytes, at) === undefined) continue
-    throw new CorruptionError(path, position, `an edit is unreadable, and there is a whole one at ${at}`)
+    throw new CorruptionError(path, position, `an edit is unreadable, but a complete one follows at ${at}`)
   }
 }
 

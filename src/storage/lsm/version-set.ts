@@ -187,5 +187,5 @@ function markObsolete(before: LsmVersion, after: LsmVersion): void {
 }
 
 function missingTable({ path }: NodeJS.ErrnoException): CorruptionError {
-  return new CorruptionError(String(path), 0, 'the manifest names it, and it is missing')
+  return new CorruptionError(String(path), 0, 'it is listed in the manifest, but missing')
 }

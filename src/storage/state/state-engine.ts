@@ -45,7 +45,7 @@ export function reportingRebuilds(logger: Logger, folder: string): StateEngineOp
     logger.limited(
       `engine ${folder}`,
       { event: 'engine-rebuilt', folder, error: message },
-      `the engine in ${folder} cannot be used and is rebuilt from the log: ${message}`,
+      `the engine in ${folder} is unusable and will be rebuilt from the log: ${message}`,
     )
 }
 

@@ -60,7 +60,7 @@ export async function requireEngineLog(disk: Disk, folder: string): Promise<WalW
   throw new CorruptionError(
     log,
     0,
-    'the store was not closed, so its latest writes are only in this log, which is missing; ' +
+    'the store was not closed cleanly, so its latest writes are only in this log, which is missing; ' +
       `put the log back, or remove ${marker} to open the store without these writes`,
   )
 }

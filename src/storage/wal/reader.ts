@@ -18,7 +18,7 @@ export interface WalEntry {
 export class WalGapError extends Error {
   override name = 'WalGapError'
   constructor(sequence: number, firstSequence: number) {
-    super(`entry ${sequence} is no longer in the log, which begins at ${firstSequence}`)
+    super(`entry ${sequence} is no longer in the log, which starts at ${firstSequence}`)
   }
 }
 

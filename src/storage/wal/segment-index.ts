@@ -80,7 +80,7 @@ export function indexPath(segmentPath: string): string {
 function* placesOf(bytes: Buffer, path: string): Iterable<FramePosition> {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, path)
   if (body.length % PAIR_BYTES !== 0)
-    throw new CorruptionError(path, bytes.length, 'its last pair is cut off')
+    throw new CorruptionError(path, bytes.length, 'its last pair is truncated')
   for (let at = 0; at < body.length; at += PAIR_BYTES) {
     yield { sequence: readStoredInt64(body, at, path), position: readStoredInt64(body, at + 8, path) }
   }

@@ -68,7 +68,7 @@ export interface OpenedWal {
 export class WalFailedError extends Error {
   override name = 'WalFailedError'
   constructor(cause: Error) {
-    super(`the write-ahead log has failed: ${cause.message}`, { cause })
+    super(`the write-ahead log failed: ${cause.message}`, { cause })
   }
 }
 

@@ -121,6 +121,6 @@ test('a mark without its objects is damage, with a hint that a purge can leave o
   const archive = new RemotePartition(store, topicPrefix('orders', ID), 0, new RemoteMetadataCache())
   for (const name of store.objects.keys()) if (!name.includes('marks/')) store.objects.delete(name)
   expect(await checkRemotePartition(archive, { isQuick: true, onBytes() {} })).toMatchObject([
-    { kind: 'damage', reason: expect.stringContaining('only its mark is left') },
+    { kind: 'damage', reason: expect.stringContaining('only its mark remains') },
   ])
 })

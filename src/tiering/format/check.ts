@@ -55,11 +55,11 @@ export async function checkRemotePartition(
   } catch (error) {
     const finding = findingOf(error)
     if (!(await hasOnlyLateMarks(archive))) return [finding]
-    const hint = 'only its mark is left, which is harmless if the topic or its history was deleted'
+    const hint = 'only its mark remains, which is harmless if the topic or its history was deleted'
     return [{ ...finding, reason: `${finding.reason}; ${hint}` }]
   }
   if (!manifest)
-    return [{ kind: 'note', reason: 'it has no mark: its first upload or its purge is not finished' }]
+    return [{ kind: 'note', reason: 'it has no mark: its first upload or its purge has not finished' }]
   const sizes = new Map<string, number>()
   for await (const objects of listPages(archive.store, archive.prefix))
     for (const { name, bytes } of objects) sizes.set(name.slice(archive.prefix.length), bytes)
@@ -92,7 +92,7 @@ export async function readPieceBatches(archive: RemotePartition, piece: Piece): 
     const reason = findCorruption(bytes, at, bytes.length)
     if (reason) throw damage(at, reason)
     const last = lastOffsetOf(bytes, at)
-    if (last < next || last >= piece.endOffset) throw damage(at, `the offset ${last} does not belong here`)
+    if (last < next || last >= piece.endOffset) throw damage(at, `offset ${last} does not belong here`)
     next = last + 1
   }
   return bytes
@@ -120,7 +120,7 @@ function findGap(manifest: RemoteManifest): RemoteFinding[] {
     startOffset: manifest.startOffset,
     endOffset: (spansOf(manifest)[0] ?? manifest).startOffset,
   }
-  const reason = `the manifest ${manifest.id} has no piece for its start`
+  const reason = `manifest ${manifest.id} has no piece for its start offset`
   return span.startOffset < span.endOffset ? [{ kind: 'damage', reason, span }] : []
 }
 
@@ -135,7 +135,7 @@ async function findOrphans(archive: RemotePartition, manifest: RemoteManifest, s
     name => versionOfName(name) !== undefined && !idOfPurgeNotice(name),
   ).length
   const objects = count === 1 ? '1 object is' : `${count} objects are`
-  const reason = `${objects} in no manifest, as during an upload or after a crash. The leader deletes such objects`
+  const reason = `${objects} not listed in any manifest, which is normal during an upload or after a crash. The leader deletes such objects`
   return count > 0 ? [{ kind: 'note', reason } as const] : []
 }
 

@@ -154,10 +154,6 @@ function requireAdjacent(spans: readonly ManifestSpan[], lastEnd: number | undef
   for (const [i, { startOffset, endOffset }] of spans.entries()) {
     const next = spans[i + 1]?.startOffset ?? lastEnd ?? endOffset
     if (startOffset < endOffset && endOffset === next) continue
-    throw new CorruptionError(
-      file,
-      0,
-      `the offsets from ${startOffset} to ${endOffset} are followed by ${next}`,
-    )
+    throw new CorruptionError(file, 0, `offsets ${startOffset} to ${endOffset} are followed by ${next}`)
   }
 }

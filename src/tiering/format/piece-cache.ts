@@ -250,7 +250,7 @@ export class PieceCache {
   }
 
   #requireOpen(): void {
-    if (this.#isClosed) throw new ObjectStoreError('unavailable', 'the broker is closing')
+    if (this.#isClosed) throw new ObjectStoreError('unavailable', 'the broker is shutting down')
   }
 
   #release(key: string): void {

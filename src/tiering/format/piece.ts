@@ -55,7 +55,7 @@ export function* checkedBlocks(piece: Buffer, { blocks }: PieceIndex, file: stri
   for (const [i, { position, crc }] of blocks.entries()) {
     const block = piece.subarray(position, blocks[i + 1]?.position)
     if (crc32c(block, 0, block.length) !== crc)
-      throw new CorruptionError(file, position, 'the checksum of a block is wrong')
+      throw new CorruptionError(file, position, 'block checksum mismatch')
     yield block
   }
 }

@@ -152,7 +152,7 @@ export class RemoteCleaning {
     }
     for await (const piece of draft.piecesFrom(progress.offset)) {
       if (piece.startOffset >= this.cleanedTo) break
-      if (piece.startOffset < progress.offset) throw new Error('another leader has merged pieces meanwhile')
+      if (piece.startOffset < progress.offset) throw new Error('another leader merged pieces concurrently')
       if (!hasRoomFor(piece)) return progress
       await this.#clean(draft, piece, progress)
       draft.fields.cleaningTo = Math.max(draft.fields.cleaningTo, this.cleanedTo)

@@ -99,7 +99,7 @@ export class RemotePartition {
     const pieces = await this.pageNamed(pageName(page))
     if (pieces[0]?.startOffset === page.startOffset && pieces.at(-1)!.endOffset === page.endOffset)
       return pieces
-    throw new CorruptionError(this.urlOf(pageName(page)), 0, 'it has other offsets than its manifest says')
+    throw new CorruptionError(this.urlOf(pageName(page)), 0, 'its offsets do not match its manifest')
   }
 
   pageNamed(name: string): Promise<readonly Piece[]> {

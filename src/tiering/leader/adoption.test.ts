@@ -117,7 +117,7 @@ test(
         await cluster.pause(2_000)
         expect(await fixture.consume('orders')).toEqual(['common', 'new'])
         for (const [name, bytes] of late) bucket.objects.set(name, bytes)
-        expect(await fixture.adopt()).toEqual([expect.stringContaining('groups may have passed records')])
+        expect(await fixture.adopt()).toEqual([expect.stringContaining('groups may have skipped records')])
         expect(await fetchCommitted(cluster.client, 'idle')).toMatchObject([{ offset: 1 }])
       },
       { settings: FEW_PARTITIONS },
@@ -167,12 +167,12 @@ test('refuses to drop records that have the same offsets and epochs as others in
     await startOn(fixture, copy)
     await fixture.produce('orders', ['copy'])
     expect(await fixture.adopt()).toEqual([
-      'refused: the brokers and the bucket have different records among the offsets 1 to 1',
+      'refused: the brokers and the bucket have different records in offsets 1 to 1',
     ])
     expect(fixture.problemOf()).toEqual(ADOPT)
     await fixture.produce('orders', ['after the refusal'])
     expect(await fixture.consume('orders', 1)).toEqual(['copy'])
-    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringContaining('given up: ')])
+    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringContaining('lost: ')])
     expect(await fixture.consume('orders')).toEqual([
       'common',
       'original 1',
@@ -208,7 +208,7 @@ test('refuses to drop records of the backup that the original has deleted for go
     await fixture.cluster.pause(7_000)
     await startOn(fixture, backup)
     expect(await fixture.adopt()).toEqual([
-      'refused: only the brokers have the offsets 0 to 1, which are deleted in the bucket',
+      'refused: only the brokers have offsets 0 to 1, which were deleted from the bucket',
     ])
     expect(await fixture.consume('orders')).toEqual(['a', 'b'])
   }),
@@ -221,9 +221,7 @@ test('a partition whose objects are lost begins again only by force', system, ()
     fixture.bucket.objects.clear()
     await fixture.produce('orders', ['kept'])
     await fixture.cluster.until(() => fixture.problemOf() !== undefined)
-    expect(await fixture.adopt()).toEqual([
-      expect.stringMatching(/^refused: the manifest .* offsets 0 to 0$/),
-    ])
+    expect(await fixture.adopt()).toEqual([expect.stringMatching(/^refused: manifest .* offsets 0 to 0$/)])
     await fixture.adopt({ isForced: true })
     await fixture.untilRemote('orders')
     expect(await fixture.consume('orders')).toEqual(['kept'])
@@ -245,7 +243,7 @@ test.for(['damaged', 'older'])('uploads go on after giving up a bucket that is %
     await fixture.cluster.start(1)
     await fixture.produce('orders', ['kept'])
     expect(await fixture.adopt({ isForced: true })).toEqual([
-      expect.stringContaining('the history begins again'),
+      expect.stringContaining('the history starts over'),
     ])
     await fixture.untilRemote('orders')
     expect(await fixture.consume('orders')).toEqual(['kept'])

@@ -59,7 +59,7 @@ interface Adoption {
 
 const NOTHING_NEWER = 'the bucket has nothing newer'
 const UNKNOWN_RETENTION =
-  'an earlier version has not stored which retention was in force, so check that of this topic now'
+  "an earlier version did not store the retention settings, so check this topic's retention now"
 
 /** Returns the outcome in words. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
 export async function adoptHistory(
@@ -95,7 +95,7 @@ export async function adoptHistory(
   const lastEpoch = manifest?.epochs.at(-1)?.epoch ?? -1
   if (partition.leaderEpoch < lastEpoch) {
     partition.replica.raiseTerm(lastEpoch + 1)
-    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term goes on')
+    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term will continue the adoption')
   }
   const draft = draftOn(manifest)
   await draft.dropBelow(startOffset)
@@ -112,13 +112,13 @@ export async function adoptHistory(
     isAdoption,
   })
   if (tier.record.manifest !== id)
-    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
+    throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition changed concurrently')
   await archive.putMark(id)
   for (const name of [HOLD_NAME, ...purged.map(purgeNoticeName)]) await archive.delete(name)
   await tier.catchUp()
   await admitConsumers(cluster, partition)
   const doubts = manifest?.retention.length === 0 ? [UNKNOWN_RETENTION] : []
-  return [...outcome, ...doubts, ...losses.map(loss => `given up: ${loss}`)].join('; ')
+  return [...outcome, ...doubts, ...losses.map(loss => `lost: ${loss}`)].join('; ')
 }
 
 /** If both have written the same version, the own one counts: its records may have left the disks already. */
@@ -142,7 +142,7 @@ async function plan(
   if (!newest && id !== '') return planFreshStart(partition, id)
   const isCopy = cluster.tierRecords.awaitsAdoption || id !== own
   if (newest && isCopy && !discards) requireRetention(cluster, partition, newest)
-  const discarded = `the uploads of the other cluster, up to its version ${rival}, are discarded`
+  const discarded = `the other cluster's uploads, up to its version ${rival}, are discarded`
   if (!newest || id === own) {
     const losses = rival && !discards ? [`only the bucket has the other cluster's version ${rival}`] : []
     return { manifest: newest, startOffset, epoch, losses, outcome: [rival ? discarded : NOTHING_NEWER] }
@@ -208,7 +208,7 @@ async function requireComparable(
   const last = await lastRecordsIn(log, from, manifest.endOffset)
   if (!last || log.endOffset - last.end >= JUMP_OFFSETS_MIN) return
   if (await hasBatch(archive, manifest, last.head, { isCompacted: false })) return
-  const text = `the brokers and the bucket have different records among ${rangeText(from, last.end)}, unless the bucket has only compacted them`
+  const text = `the brokers and the bucket have different records in ${rangeText(from, last.end)}, unless the bucket has only compacted them`
   throw new KafkaError('POLICY_VIOLATION', text)
 }
 
@@ -221,7 +221,7 @@ async function jumpPast({ replica, log, tier }: Partition, endOffset: number): P
   if (log.endOffset >= endOffset) return log.whenCommitted(endOffset)
   replica.requireJump(endOffset)
   replica.campaign()
-  throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term goes on')
+  throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term will continue the adoption')
 }
 
 /**
@@ -258,8 +258,8 @@ function planFreshStart({ tier }: Partition, id: string): Adoption {
     manifest: undefined,
     startOffset: localStart,
     epoch: -1,
-    outcome: ['the history begins again'],
-    losses: [`the manifest ${id} is missing or damaged, so nobody knows where the bucket ${gone}`],
+    outcome: ['the history starts over'],
+    losses: [`manifest ${id} is missing or corrupt, so it is unknown where the bucket ${gone}`],
   }
 }
 
@@ -277,18 +277,18 @@ async function planAdoption(
   const losses: string[] = []
   const hidden = [Math.max(manifest.startOffset, base.endOffset), Math.min(startOffset, endOffset)] as const
   if (hidden[0] < hidden[1])
-    losses.push(`only the bucket has ${rangeText(...hidden)}, which are deleted here`)
+    losses.push(`only the bucket has ${rangeText(...hidden)}, which were deleted on this cluster`)
   for (const gap of [{ startOffset: 0, endOffset: startOffset }, ...gaps]) {
     const from = Math.max(localStart, gap.startOffset)
     const deleted = await lastRecordsIn(log, from, gap.endOffset)
     if (deleted)
-      losses.push(`only the brokers have ${rangeText(from, deleted.end)}, which are deleted in the bucket`)
+      losses.push(`only the brokers have ${rangeText(from, deleted.end)}, which were deleted from the bucket`)
   }
   // Histories that have parted never meet again, so the last batch speaks for those before it.
   const common = Math.max(localStart, startOffset, Math.min(base.endOffset, compactedBy(manifest)))
   const last = await lastRecordsIn(log, common, endOffset)
   if (last && !(await hasBatch(archive, manifest, last.head, log.settings)))
-    losses.push(`the brokers and the bucket have different records among ${rangeText(common, last.end)}`)
+    losses.push(`the brokers and the bucket have different records in ${rangeText(common, last.end)}`)
   const differsBefore = async (end: number) => {
     const head = startOffset < end ? await headAt(log, end - 1) : undefined
     return head !== undefined && !(await hasBatch(archive, manifest, head, log.settings))
@@ -296,19 +296,21 @@ async function planAdoption(
   const outcome = [`the bucket ends at offset ${endOffset}`]
   if (last && last.end <= compactedBy(manifest))
     outcome.push(
-      `the bucket has compacted ${rangeText(common, last.end)}: if this cluster has written any of them since it was copied, they are replaced`,
+      `the bucket has compacted ${rangeText(common, last.end)}: any of them that this cluster wrote after it was copied are replaced`,
     )
   const visibleEnd = Math.min(highWatermark, endOffset)
   if (common < visibleEnd && (await differsBefore(visibleEnd)))
     outcome.push(
-      `groups may have passed records that return among ${rangeText(common, endOffset)}: move them back with loggerhead group seek`,
+      `consumer groups may have skipped records that are now restored in ${rangeText(common, endOffset)}: rewind them with loggerhead group seek`,
     )
   if (startOffset > base.startOffset)
     outcome.push(
-      `the original has deleted ${rangeText(base.startOffset, startOffset)}: a group among them follows its auto.offset.reset`,
+      `the original cluster deleted ${rangeText(base.startOffset, startOffset)}: a group positioned there falls back to its auto.offset.reset`,
     )
   for (const gap of gaps)
-    outcome.push(`the original has deleted ${rangeText(gap.startOffset, gap.endOffset)} before their upload`)
+    outcome.push(
+      `the original cluster deleted ${rangeText(gap.startOffset, gap.endOffset)} before they were uploaded`,
+    )
   // Two copies may use the same epoch. Without one, the log gives way to the bucket, even after a crash. It
   // must also if it has all the batches, but would abort those of a transaction that the original has
   // committed.
@@ -364,5 +366,5 @@ async function hasBatch(
 }
 
 function rangeText(from: number, to: number): string {
-  return `the offsets ${from} to ${to - 1}`
+  return `offsets ${from} to ${to - 1}`
 }

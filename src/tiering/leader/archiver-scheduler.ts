@@ -103,10 +103,7 @@ export class ArchiverScheduler {
     const outcome = await adoptHistory(this.#context, partition, this.archiveOf(partition), options)
     this.#led.delete(partition) // its problem and its back-off are over
     const { folder } = partition.log
-    this.#context.logger.info(
-      { event: 'remote-adopted', partition: folder },
-      `${folder} is adopted: ${outcome}`,
-    )
+    this.#context.logger.info({ event: 'remote-adopted', partition: folder }, `adopted ${folder}: ${outcome}`)
     return outcome
   }
 
@@ -246,7 +243,7 @@ export class ArchiverScheduler {
       logger.limited(
         'remote-failed',
         fields,
-        `tiering of ${subject} will be tried again: ${task.problem}`,
+        `tiering of ${subject} failed and will be retried: ${task.problem}`,
         'warn',
       )
     } finally {

@@ -77,7 +77,7 @@ test.each(Object.entries(REMOVALS))(
       expect(await fixture.consume('t', 1)).toEqual(['b'])
       await expect(fixture.leader('t').read(0, 1_000, 0, true)).rejects.toMatchObject(UNREADABLE)
       await expect(fixture.leader('t').offsetAt(0, 0)).rejects.toMatchObject(UNREADABLE)
-      expect(fixture.problemOf()).toContain('another cluster has deleted or compacted the offsets below 1')
+      expect(fixture.problemOf()).toContain('another cluster has deleted or compacted the offsets before 1')
     }),
 )
 

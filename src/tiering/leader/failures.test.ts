@@ -330,7 +330,7 @@ describe('replicas:', () => {
       const problem = fixture.problemOf(first)
       await fixture.moveLeader('t', stale)
       expect([fixture.leader('t').tier, fixture.leader('t').logStartOffset]).toEqual([undefined, 0])
-      expect(problem).toContain(`that it is tiered: ${stale}`)
+      expect(problem).toContain(`that the partition is tiered: ${stale}`)
       cluster.simulation.network.heal()
       await fixture.untilRemote('t')
     }, THREE))

@@ -97,7 +97,7 @@ test('after the delay, only force gives up the last copy of a record that the or
     await restoreAfterCompaction(fixture, -1, 20_000)
     expect(await fixture.adopt()).toEqual([expect.stringMatching(/^refused: .*offsets 0 to 0/)])
     expect(await fixture.consume('t')).toEqual(['a1'])
-    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringContaining('given up')])
+    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringContaining('lost: ')])
     await fixture.cluster.pause(10_000)
     expect(await fixture.consume('t')).toEqual(['a2'])
   }))
@@ -152,7 +152,7 @@ test('the manifests of earlier versions tell of changed and of removed settings'
     })
     expect((await fixture.markedManifest('t'))!.retention).toEqual([])
     const outcome = await expectKeptWith(fixture, '--set retention.ms=3600000 --set retention.bytes=-1')
-    expect(outcome).toContain('has not stored which retention was in force')
+    expect(outcome).toContain('did not store the retention settings')
   }))
 
 test('settings that keep more, and tiering that the original has ended again, need no change', () =>
@@ -169,7 +169,7 @@ test('settings that keep more, and tiering that the original has ended again, ne
     })
     expect(await fixture.adopt()).toEqual([
       'the bucket ends at offset 1',
-      expect.stringMatching(/^left out: .*remote restore \S+ --undelete/),
+      expect.stringMatching(/^skipped: .*remote restore \S+ --undelete/),
     ])
   }))
 
@@ -180,7 +180,7 @@ test('force leaves a topic that was tiered later in the bucket, where a later ad
       await fixture.alter('t', { 'remote.storage.enable': true })
       await fixture.upload('t', 'a1', 'a2')
     })
-    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringMatching(/^left out: /)])
+    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringMatching(/^skipped: /)])
     await fixture.cluster.pause(20_000)
     await expectKeptWith(fixture, '--set remote.storage.enable=true')
   }))

@@ -44,7 +44,7 @@ export function requireRetention(
   if (options.length === 0) return
   throw new KafkaError(
     'INVALID_CONFIG',
-    `this cluster would delete records that its original has kept: loggerhead topic alter ${topic} ${options.join(' ')}`,
+    `this cluster would delete records that the original cluster kept. Run: loggerhead topic alter ${topic} ${options.join(' ')}`,
   )
 }
 
@@ -61,9 +61,9 @@ export async function untieredOutcome(
   const { rival, purged } = await findForeignMark(archive, ownHistory(metadata.tiers, topicId, index))
   if (!rival) return ''
   if (purged.includes(rival))
-    return `left out: the original has uploaded records, and then deleted the topic or ended its tiering; to get them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`
+    return `skipped: the original cluster uploaded records, and then deleted the topic or disabled its tiering; to recover them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`
   throw new KafkaError(
     'INVALID_CONFIG',
-    `the bucket has records of this topic, which is not tiered here: loggerhead topic alter ${topic} --set remote.storage.enable=true`,
+    `the bucket contains records of this topic, but it is not tiered on this cluster. Run: loggerhead topic alter ${topic} --set remote.storage.enable=true`,
   )
 }

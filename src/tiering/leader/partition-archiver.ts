@@ -49,7 +49,7 @@ const DELETES_PER_ROUND = 200
 /** An idle partition looks for a rival twice in each delay, within these bounds. */
 const WATCH_MS_MIN = 300_000
 const WATCH_MS_MAX = 3_600_000
-const ADOPT = 'If that cluster is gone for good, run: loggerhead remote adopt'
+const ADOPT = 'If that cluster is permanently gone, run: loggerhead remote adopt'
 
 /** The facts of the manifest that a leader keeps between its rounds. */
 interface Summary {
@@ -211,9 +211,9 @@ export class PartitionArchiver {
     await this.#tier.refresh()
     if (this.#tier.record.version !== record.version) throw new SupersededError()
     if (!isHeld && record.manifest !== '') await this.#archive.put(HOLD_NAME, [])
-    const deed = rival ? `written the version ${rival} of` : 'deleted'
+    const deed = rival ? `written version ${rival} of` : 'deleted'
     throw new Error(
-      `nothing is uploaded, because another cluster has ${deed} this partition in the bucket. ${ADOPT}`,
+      `uploads are paused, because another cluster has ${deed} this partition in the bucket. ${ADOPT}`,
     )
   }
 
@@ -226,7 +226,7 @@ export class PartitionArchiver {
     if (to <= from || !this.#partition.replica.isServing) return
     await this.#tier.moveStart(to)
     const fields = { event: 'retention', partition: log.folder, from, to }
-    this.#context.logger.info(fields, `${log.folder} now begins at ${to}`)
+    this.#context.logger.info(fields, `${log.folder} now starts at offset ${to}`)
   }
 
   /** Returns the pages and pieces of a manifest, with the pieces of the first page that is not deleted. */
@@ -306,7 +306,7 @@ export class PartitionArchiver {
     const { clock, settings } = this.#context
     if (this.#watched.isHeld)
       throw new Error(
-        `nothing is deleted in the bucket, because another cluster needs this partition too. ${ADOPT}`,
+        `deletion from the bucket is paused, because another cluster also needs this partition. ${ADOPT}`,
       )
     if (manifest) await this.#deleteDropped(manifest)
     if (clock.mono() < this.#sweepAt) return

@@ -122,7 +122,7 @@ export class RemoteCompactor {
     }
     const [{ bytesBefore, bytesAfter }, { cleanedTo }] = [progress, cleaning]
     const fields = { cleanedTo, bytesBefore, bytesAfter, ms: Math.round(clock.mono() - begun) }
-    const text = `${log.folder} is compacted up to ${cleanedTo} in the bucket`
+    const text = `compacted ${log.folder} up to offset ${cleanedTo} in the bucket`
     logger.info({ event: 'compaction', partition: log.folder, ...fields }, text)
   }
 

@@ -196,7 +196,7 @@ test('a changed offset, which the checksum of its batch misses, fails the read o
   expect(await offsetsAt(0, 4 * BLOCK)).toEqual([0])
   await expect(offsetsAt(1)).rejects.toMatchObject({ error: 'KAFKA_STORAGE_ERROR' })
   expect(await offsetsAt(2)).toEqual([2])
-  expect(reader.problems).toEqual([{ subject: 't-0', problem: expect.stringContaining('.log is damaged') }])
+  expect(reader.problems).toEqual([{ subject: 't-0', problem: expect.stringContaining('.log is corrupt') }])
 
   piece[at]! ^= 8
   const before = store.requests.get

@@ -164,7 +164,7 @@ export class RemoteLogReader implements RemoteReader {
     const intactFrom = this.#intactFrom(tier)
     if (offset < tier.record.startOffset || offset >= intactFrom) return
     throw new Error(
-      `another cluster has deleted or compacted the offsets below ${intactFrom}. If it is gone for good, run: loggerhead remote adopt`,
+      `another cluster has deleted or compacted the offsets before ${intactFrom}. If it is permanently gone, run: loggerhead remote adopt`,
     )
   }
 
@@ -200,7 +200,7 @@ export class RemoteLogReader implements RemoteReader {
         `${step.chunk.store.url}/${step.chunk.name}`,
         step.index.blocks[step.first]!,
       ]
-      throw new CorruptionError(url, position, 'the checksum of a block is wrong')
+      throw new CorruptionError(url, position, 'block checksum mismatch')
     }
   }
 
@@ -238,7 +238,7 @@ export class RemoteLogReader implements RemoteReader {
     run: (search: RemoteSearch) => Promise<Found>,
   ) {
     if (this.#searches >= SEARCHES_MAX)
-      throw new KafkaError('OFFSET_NOT_AVAILABLE', 'too many searches wait for the object store')
+      throw new KafkaError('OFFSET_NOT_AVAILABLE', 'too many offset lookups are waiting for the object store')
     this.#searches++
     const request = <T>(get: () => Promise<T>) => this.#slots.run(get)
     try {
@@ -280,7 +280,7 @@ export class RemoteLogReader implements RemoteReader {
         ? error
         : new KafkaError('OFFSET_NOT_AVAILABLE', error.message)
     const isOutage = error instanceof ObjectStoreError && !isObjectMissing(error)
-    const problem = `records cannot be read from the bucket: ${error.message}`
+    const problem = `cannot read records from the bucket: ${error.message}`
     this.counters.failures++
     this.#problems.delete(tier)
     this.#problems.set(tier, { problem, atMs: clock.mono(), key: isOutage ? undefined : key })
@@ -292,7 +292,7 @@ export class RemoteLogReader implements RemoteReader {
       `${log.folder}: ${problem}`,
       isOutage ? 'warn' : 'error',
     )
-    return new KafkaError('KAFKA_STORAGE_ERROR', 'the records cannot be read from the object store')
+    return new KafkaError('KAFKA_STORAGE_ERROR', 'cannot read the records from the object store')
   }
 
   #forgetOldProblems(): void {

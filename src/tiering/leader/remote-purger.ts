@@ -72,7 +72,7 @@ export class RemotePurger {
     await cluster.tierRecords.replacePurge(topicId, purge, null)
     logger.info(
       { event: 'remote-purged', topic: purge.name },
-      `the history of ${purge.name} has left the bucket`,
+      `deleted the history of ${purge.name} from the bucket`,
     )
   }
 
@@ -88,7 +88,7 @@ export class RemotePurger {
     if (partitions.length === 0) return
     logger.info(
       { event: 'remote-purge-pending', topic: purge.name, topicId },
-      `the history of ${purge.name} leaves the bucket in ${settings.deleteDelayMs} ms; to get it back, run: loggerhead remote restore --undelete --topic ${topicId} --as NAME`,
+      `the history of ${purge.name} will be deleted from the bucket in ${settings.deleteDelayMs} ms; to recover it, run: loggerhead remote restore --undelete --topic ${topicId} --as NAME`,
     )
   }
 
@@ -105,9 +105,9 @@ export class RemotePurger {
       await cluster.tierRecords.propose()
       if (tiers.lastManifest(topicId, partition) !== own.manifest) throw new SupersededError()
       const isTieredAgain = tiers.find(topicId, partition).manifest !== ''
-      const remedy = isTieredAgain ? 'run: loggerhead remote adopt' : `delete ${archive.urlOf('')} yourself`
+      const remedy = isTieredAgain ? 'run: loggerhead remote adopt' : `delete ${archive.urlOf('')} manually`
       throw new Error(
-        `the history of ${name} stays in the bucket, because another cluster uses it. If that cluster is gone for good, ${remedy}`,
+        `the history of ${name} is kept in the bucket, because another cluster uses it. If that cluster is permanently gone, ${remedy}`,
       )
     })
     return partitions

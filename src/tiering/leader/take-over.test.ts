@@ -73,7 +73,7 @@ test(
         expect(fixture.leader('view').leaderEpoch).toBeGreaterThan(41)
         await deleteTopic(fixture, 'orders')
         await cluster.until(() =>
-          cluster.nodes.some(id => fixture.problemOf(id)?.includes('no mark any more')),
+          cluster.nodes.some(id => fixture.problemOf(id)?.includes('no longer has a mark')),
         )
       },
       { brokers: 3 },

@@ -33,20 +33,17 @@ export async function takeOverManifest(
   const base = tier!.record
   const id = await archive.newestMark()
   if (id === '' && base.manifest !== '')
-    throw new Error(
-      `${archive.urlOf('')} has no mark any more: its topic was deleted, or is no longer tiered`,
-    )
+    throw new Error(`${archive.urlOf('')} no longer has a mark: its topic was deleted or is no longer tiered`)
   const isRestore = tier!.isRestoring
   if (id === '' || (id === base.manifest && !isRestore)) return
   const manifest = await archive.manifest(id)
   // After a restore, the names of new objects must have later versions than those that were copied.
   const record = tierRecordOf(manifest, Math.max(base.version + 1, versionOfId(id)))
   const { startOffset, endOffset, epoch } = record
-  if (epoch > EPOCH_MAX)
-    throw new Error(`${archive.urlOf('')} has the leader epoch ${epoch}, which is too high`)
+  if (epoch > EPOCH_MAX) throw new Error(`${archive.urlOf('')} has leader epoch ${epoch}, which is too high`)
   if (Math.max(startOffset, endOffset) < base.endOffset)
     throw new Error(
-      `${archive.urlOf('')} has gone back from offset ${base.endOffset} to ${endOffset}; delete the topic, and create it again`,
+      `${archive.urlOf('')} was rolled back from offset ${base.endOffset} to ${endOffset}; delete the topic and create it again`,
     )
   replica.requireServing()
   // The leader of the new term goes on.

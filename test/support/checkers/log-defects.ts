@@ -12,8 +12,9 @@ const fairReasons = [
   /^frame of -?\d+ bytes: /,
   /^this looks like /,
   / is not served$/,
+  /^(API key -?\d+|\w+)( version -?\d+)? is not supported$/,
   /^acks=0 to /,
-  /^a request arrived before the login$/,
+  /^a request arrived before authentication$/,
 ]
 
 export function findDefects(lines: readonly LogLine[]): string[] {

@@ -51,14 +51,14 @@ export class BuildArchive {
     // bytes.
     const isTouched = fstatSync(this.#descriptor).mtimeMs !== this.#modifiedMs
     if (isTouched && process.getBuiltinModule('node:zlib').crc32(bytes) !== crc)
-      throw new Error('the archive of the build is damaged')
+      throw new Error('the build archive is corrupt')
     return bytes
   }
 
   #readAt(position: number, length: number): Buffer {
     const bytes = Buffer.allocUnsafeSlow(length)
     if (readBlocking(this.#descriptor, position, bytes) < length)
-      throw new Error('the archive of the build is truncated')
+      throw new Error('the build archive is truncated')
     return bytes
   }
 }

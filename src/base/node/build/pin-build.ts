@@ -51,9 +51,9 @@ export function inheritBuild(pin: Pin): void {
     try {
       return load()
     } catch (cause) {
-      const failure = `cannot load ${what}, because the installed files of Loggerhead have changed`
+      const failure = `cannot load ${what}, because Loggerhead's installed files have changed`
       firstFailure ??= failure
-      throw new RestartRequiredError(`${failure}. Complete the installation, and restart the broker`, {
+      throw new RestartRequiredError(`${failure}. Finish the installation and restart the broker`, {
         cause,
       })
     }
@@ -105,7 +105,7 @@ export function inheritBuild(pin: Pin): void {
     async findChange() {
       if (firstFailure) return firstFailure
       const isSame = (await readFingerprint(dist)) === fingerprint
-      return isSame ? undefined : 'the installed files of Loggerhead have changed since the start'
+      return isSame ? undefined : "Loggerhead's installed files have changed since startup"
     },
     loaderFor(descriptor) {
       const code = `${read('build-loader.js')}

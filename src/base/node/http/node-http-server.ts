@@ -144,7 +144,7 @@ function admission(
 function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     let start: Buffer = Buffer.alloc(0)
-    const end = () => reject(new Error('the client has sent nothing'))
+    const end = () => reject(new Error('the client sent no data'))
     const read = (bytes: Buffer) => {
       start = Buffer.concat([start, bytes])
       const length = Math.min(start.length, HTTP2_START.length)
@@ -181,7 +181,7 @@ async function requireWorkingHttp2(): Promise<void> {
   const { duplexPair } = process.getBuiltinModule('node:stream')
   if (await probeHttp2(duplexPair(), new NodeClock())) return
   const error = new Error(
-    'Loggerhead cannot serve gRPC or HTTP/2: node:tls or node:http2 was loaded while setImmediate was faked. Import your clients before you fake timers, leave setImmediate real, or use the option thread: true.',
+    'Loggerhead cannot serve gRPC or HTTP/2: node:tls or node:http2 was loaded while setImmediate was faked. Import your clients before enabling fake timers, do not fake setImmediate, or use the option thread: true.',
   )
   // The client learns only that its connection was closed.
   process.emitWarning(error)

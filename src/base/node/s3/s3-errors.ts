@@ -21,13 +21,15 @@ const KEYS = 'check loggerhead.remote.access.key.id and loggerhead.remote.secret
 const ENDPOINT = 'check loggerhead.remote.endpoint and loggerhead.remote.path.style'
 const REMEDIES: Record<string, string> = {
   // Without the right to list, Amazon also denies access to an object that does not exist.
-  AccessDenied: 'the broker needs s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket',
+  AccessDenied:
+    'the broker requires the permissions s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket',
   CredentialsProviderError:
-    'set loggerhead.remote.access.key.id and loggerhead.remote.secret.access.key, or give the broker a role',
+    'set loggerhead.remote.access.key.id and loggerhead.remote.secret.access.key, or give the broker ' +
+    'an IAM role',
   InvalidAccessKeyId: KEYS,
   SignatureDoesNotMatch: KEYS,
   NoSuchBucket: 'create the bucket, or correct loggerhead.remote.url',
-  RequestTimeTooSkewed: 'correct the clock of this machine',
+  RequestTimeTooSkewed: "correct this machine's clock",
   AuthorizationHeaderMalformed: 'check loggerhead.remote.region',
   PermanentRedirect: 'check loggerhead.remote.region',
 }
@@ -43,7 +45,9 @@ export function translateS3Error(what: string, failure: S3Failure): ObjectStoreE
   const refused = (remedy: string) => new ObjectStoreError('refused', `${message}; ${remedy}`)
   if (Object.hasOwn(REMEDIES, name)) return refused(REMEDIES[name]!)
   if (/CERT|UNABLE_TO_VERIFY/.test(code))
-    return refused('check the certificate of the store, and name its authority in loggerhead.remote.ca.file')
+    return refused(
+      "check the object store's certificate, and set loggerhead.remote.ca.file to its CA certificate",
+    )
   if (!status || status < 300 || status >= 500 || status === 408 || status === 429 || TRANSIENT.has(name))
     return new ObjectStoreError('unavailable', message)
   return refused(status === 401 || status === 403 ? KEYS : ENDPOINT)
@@ -51,5 +55,5 @@ export function translateS3Error(what: string, failure: S3Failure): ObjectStoreE
 
 /** Returns the error for a successful response that no S3 API would send, such as a web page. */
 export function notS3Error(what: string): ObjectStoreError {
-  return new ObjectStoreError('refused', `${what}: the response is not that of an S3 API; ${ENDPOINT}`)
+  return new ObjectStoreError('refused', `${what}: the response is not from an S3 API; ${ENDPOINT}`)
 }

@@ -138,8 +138,8 @@ test.each([
 
 test('takes a web page neither for a stored object nor for an empty bucket', async () => {
   const { store } = await scripted([send(200, '<html><body>Welcome</body></html>')])
-  await expect(store.put('x', [Buffer.of(1)])).rejects.toThrow('not that of an S3 API')
-  await expect(store.list('', 1)).rejects.toThrow('not that of an S3 API')
+  await expect(store.put('x', [Buffer.of(1)])).rejects.toThrow('not from an S3 API')
+  await expect(store.list('', 1)).rejects.toThrow('not from an S3 API')
 })
 
 test('cuts the range out of the whole object, with or without a Content-Length', async () => {
@@ -156,7 +156,7 @@ test('fills a listing from short and empty pages, and gives up if a page repeats
   ])
   expect((await store.list('', 2)).map(({ name }) => name)).toEqual(['a', 'c'])
   expect(requests[2]!.url).toContain('continuation-token=2')
-  await expect(store.list('', 2)).rejects.toThrow('not that of an S3 API')
+  await expect(store.list('', 2)).rejects.toThrow('not from an S3 API')
 })
 
 test("signs with the store's time and region after it has refused ours", async () => {
@@ -193,7 +193,7 @@ test('close ends a request that hangs, and leaves no timer', async () => {
   const deleted = store.delete('x')
   await expect.poll(() => requests).toHaveLength(1)
   store.close()
-  await expect(deleted).rejects.toThrow('the store is closed')
+  await expect(deleted).rejects.toThrow('the object store is closed')
   expect(clock.timers).toBe(0)
 })
 

@@ -115,7 +115,8 @@ export class S3ObjectStore implements ObjectStore {
       // A store that ignores the range sends the whole object.
       const [, first = 0, size = response.ContentLength] =
         /^bytes (\d+)-\d+\/(\d+|\*)$/.exec(response.ContentRange ?? '') ?? []
-      if (Number(first) > position) throw new Error(`the store sent ${response.ContentRange} for ${Range}`)
+      if (Number(first) > position)
+        throw new Error(`the object store returned ${response.ContentRange} for ${Range}`)
       const body = partOf(response.Body as IncomingMessage, position - Number(first), length, progress)
       const bytes = Math.max(0, Math.min(length, Number(size) - position))
       return Number.isNaN(bytes)
@@ -229,7 +230,10 @@ async function readKeys(keys: NonNullable<BucketOptions['credentials']>, clock: 
     const [accessKeyId, secretAccessKey] = [await read(keys.accessKeyId), await read(keys.secretAccessKey)]
     return { accessKeyId, secretAccessKey, expiration: new Date(clock.wall() + KEYS_EXPIRE_MS) }
   } catch (error) {
-    throw new ObjectStoreError('refused', `a key for the bucket cannot be read: ${(error as Error).message}`)
+    throw new ObjectStoreError(
+      'refused',
+      `cannot read the credentials for the bucket: ${(error as Error).message}`,
+    )
   }
 }
 

@@ -36,7 +36,10 @@ export function threadWorld(): { clock: Clock; startThread: typeof startThread }
 function startThread(job: unknown, events: Events) {
   const { MessageChannel, Worker, receiveMessageOnPort } = process.getBuiltinModule('node:worker_threads')
   const program = programOf('broker-thread', import.meta.url)
-  if (!program) throw new Error('a bundle lacks the program of the thread: keep loggerhead out of the bundle')
+  if (!program)
+    throw new Error(
+      "the broker thread's script is missing from the bundle: keep loggerhead out of the bundle",
+    )
   const { port1: port, port2 } = new MessageChannel()
   const counter = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   const workerData: ThreadStart = { job, port: port2, counter, buildId: BUILD_ID }
@@ -64,7 +67,7 @@ function startThread(job: unknown, events: Events) {
         if (receiveOne()) return
         if (seen === ENDED) break
         if (Atomics.wait(counter, 0, seen, BLOCK_MS_MAX) === 'timed-out')
-          throw new Error(`the broker has not answered for ${BLOCK_MS_MAX / 1_000} s`)
+          throw new Error(`the broker has not responded for ${BLOCK_MS_MAX / 1_000} s`)
       }
       end()
     },

@@ -351,7 +351,7 @@ export class ClassicGroup implements Group {
     this.#extendSession(member, NEW_MEMBER_JOIN_TIMEOUT_MS)
     this.#initialDelay?.onMemberJoined(this.#now.mono)
     this.#followInitialDelay()
-    this.#rebalanceOrCompleteJoin(`${id} joins (${input.reason ?? 'no reason given'})`)
+    this.#rebalanceOrCompleteJoin(`${id} joined (${input.reason ?? 'no reason given'})`)
   }
 
   #rejoin(input: JoinInput, member: ClassicMember): void {
@@ -367,7 +367,7 @@ export class ClassicGroup implements Group {
     if (this.#state !== 'PreparingRebalance')
       this.#report(rejoinKindOf(member, input, this.#protocolName), member, { reason: input.reason })
     this.#update(member, input)
-    this.#rebalanceOrCompleteJoin(`${member.id} rejoins (${input.reason ?? 'no reason given'})`)
+    this.#rebalanceOrCompleteJoin(`${member.id} rejoined (${input.reason ?? 'no reason given'})`)
   }
 
   /** Handles a static member that joins without its member id, most likely after a restart. */
@@ -377,7 +377,7 @@ export class ClassicGroup implements Group {
     const member = this.#members.replaceStatic(old, input.newMemberId)
     this.#update(member, input)
     this.#extendSession(member)
-    const reason = `static member ${input.groupInstanceId} joins as ${member.id}`
+    const reason = `static member ${input.groupInstanceId} joined as ${member.id}`
     if (this.#state === 'Stable' && this.#members.selectProtocol() === this.#protocolName) {
       this.#members.unpark(member)
       this.#output.record = this.toRecord()

@@ -265,7 +265,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
         this.#storedRegexes.add(source)
         this.write(this.#regexRecord(source))
         this.#watch.reset()
-        this.invalidate('topics-changed', 'a regular expression matches other topics')
+        this.invalidate('topics-changed', 'the topics matching a regular expression have changed')
       }
       if (regex.isScanning) this.wake(this.world.regexTime.readyAt)
     }
@@ -294,9 +294,9 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     const removed = before && this.#subscriptions.remove(before)
     const member = this.members.find(memberId)
     if (before?.rackId !== after?.rackId || before?.serverAssignor !== after?.serverAssignor)
-      this.invalidate('metadata-changed', `${memberId} has another rack or assignor`, member)
+      this.invalidate('metadata-changed', `${memberId} changed its rack or assignor`, member)
     if (added === removed) return
-    this.invalidate('subscription-changed', `${memberId} has another subscription`, member)
+    this.invalidate('subscription-changed', `${memberId} changed its subscription`, member)
     if (added?.members === 1 || removed?.members === 0) this.#watch.reset()
     const source = removed?.regex
     if (source && !this.#subscriptions.regexes.has(source) && this.#storedRegexes.delete(source))
@@ -343,7 +343,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   #compile(source: string): LinearPattern {
     if (this.#subscriptions.regexes.size >= REGEXES_MAX) {
-      const text = `The members of a group may have ${REGEXES_MAX} different regular expressions.`
+      const text = `The members of a group can use at most ${REGEXES_MAX} different regular expressions.`
       throw new KafkaError('INVALID_REGULAR_EXPRESSION', text)
     }
     const pattern = compileRegex(source)

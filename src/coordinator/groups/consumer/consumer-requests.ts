@@ -19,9 +19,12 @@ export function requireValidConsumerHeartbeat(
   requireValidHeartbeat(request)
   const { memberEpoch, topicPartitions, subscribedTopicNames, subscribedTopicRegex, serverAssignor } = request
   if (memberEpoch === JOIN_EPOCH) {
-    requireValidRequest(topicPartitions?.length === 0, 'A join needs an empty list of topicPartitions.')
+    requireValidRequest(
+      topicPartitions?.length === 0,
+      'A join request requires an empty list of topicPartitions.',
+    )
     const subscribes = subscribedTopicNames !== null || subscribedTopicRegex !== null
-    requireValidRequest(subscribes, 'A join needs subscribedTopicNames or a subscribedTopicRegex.')
+    requireValidRequest(subscribes, 'A join request requires subscribedTopicNames or a subscribedTopicRegex.')
   }
   if (serverAssignor === null || assignors.includes(serverAssignor)) return
   const text = `The assignor ${serverAssignor} is not supported. Use one of: ${assignors.join(', ')}.`

@@ -42,7 +42,7 @@ export function upgradeGroup(classic: ClassicGroup, world: GroupWorld): Consumer
       const subscription = readClassicSubscription(member.protocols[0]!.metadata)
       const assignment = readClassicAssignment(member.assignment)
       if (!subscription || !assignment) return refuse(`the metadata of member ${member.id} cannot be read`)
-      if (assignment.userData?.length) refuse('its assignor sends data of its own, which would be lost')
+      if (assignment.userData?.length) refuse('its assignor sends custom data, which would be lost')
       requireStorable('member', [classic.id, member.id])
       return { member, subscription, assigned: withTopicIds(assignment.assignedPartitions, world.topics) }
     })

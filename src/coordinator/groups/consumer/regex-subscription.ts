@@ -32,7 +32,10 @@ export function compileRegex(source: string): LinearPattern {
     return new LinearPattern(source)
   } catch (error) {
     if (!(error instanceof PatternError)) throw error
-    throw new KafkaError('INVALID_REGULAR_EXPRESSION', `The regular expression is refused: ${error.message}.`)
+    throw new KafkaError(
+      'INVALID_REGULAR_EXPRESSION',
+      `The regular expression was rejected: ${error.message}.`,
+    )
   }
 }
 

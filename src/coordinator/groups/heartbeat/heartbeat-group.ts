@@ -234,7 +234,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       const assigned = assignedAt(member.current.assigned, JOIN_EPOCH)
       const current = { ...member.current, epoch: STATIC_LEAVE_EPOCH, assigned, revoking: NO_ITEMS }
       this.#setCurrent(member, current)
-      this.#notes.push(`static member ${sender.instanceId} left, and keeps its assignment for a session`)
+      this.#notes.push(
+        `static member ${sender.instanceId} left, and keeps its assignment until its session times out`,
+      )
     }
     this.advance()
   }
@@ -426,7 +428,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     if (isSameMember) this.members.update(member, { metadata })
     else {
       if (known) this.#handOver(known, member)
-      else this.invalidate('joined', `${memberId} joins`, member)
+      else this.invalidate('joined', `${memberId} joined`, member)
       this.members.add(member)
     }
     const record = keyedRecordOf(this.#format.member.type, [this.id, memberId], value)
@@ -512,13 +514,13 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Lets a new member take the place of a static one. The other members notice nothing. */
   #handOver(old: HeartbeatMember<M>, successor: HeartbeatMember<M>): void {
     const namesake = this.members.find(successor.id)
-    if (namesake) this.#remove(namesake, 'joined with another instance id', { kind: 'replaced' })
+    if (namesake) this.#remove(namesake, 'joined with a different instance id', { kind: 'replaced' })
     this.#drop(old)
     const assigned = assignedAt(old.current.assigned, JOIN_EPOCH)
     successor.current = { ...old.current, epoch: JOIN_EPOCH, previousEpoch: JOIN_EPOCH, assigned }
     successor.target = old.target
     this.#assigning = undefined // its result would have no target for the successor
-    this.#notes.push(`static member ${old.metadata.instanceId} joins as ${successor.id}`)
+    this.#notes.push(`static member ${old.metadata.instanceId} joined as ${successor.id}`)
   }
 
   /** Reports a change before it is made, because a rebalance begins with the members as they were. */
@@ -571,7 +573,9 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       return true
     }
     this.#retryAt = clock.mono() + MEMORY_RETRY_MS
-    this.#notes.push(`no room for an assignment of ${ITEM_BYTES * items} bytes, because ${memory.shortage}`)
+    this.#notes.push(
+      `not enough memory for an assignment of ${ITEM_BYTES * items} bytes, because ${memory.shortage}`,
+    )
     return false
   }
 

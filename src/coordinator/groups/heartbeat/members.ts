@@ -172,6 +172,6 @@ export function requireEpoch({ current }: HeartbeatMember, epoch: number, owned:
   if (epoch === current.epoch) return
   const hasMissedResponse = epoch < current.epoch && epoch === current.previousEpoch
   if (hasMissedResponse && owned && isSubset(owned, unionOfItems(current.assigned, current.revoking))) return
-  const text = `The member has epoch ${current.epoch}, not ${epoch}. It must give up all it owns, and join again.`
+  const text = `The member has epoch ${current.epoch}, not ${epoch}. It must give up its assignment and rejoin.`
   throw new KafkaError('FENCED_MEMBER_EPOCH', text)
 }

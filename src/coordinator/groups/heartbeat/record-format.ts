@@ -66,9 +66,9 @@ const KEY_BYTES_MAX = 2_048
 /** Throws the client's error if a record of its making cannot be stored. Call it before anything changes. */
 export function requireStorable(what: string, ids: readonly string[], bytes = 0, bytesMax = 0): void {
   if (keyBytesOf(ids) > KEY_BYTES_MAX)
-    throw new KafkaError('INVALID_REQUEST', `The ids of the ${what} have more than ${KEY_BYTES_MAX} bytes.`)
+    throw new KafkaError('INVALID_REQUEST', `The ids of the ${what} exceed ${KEY_BYTES_MAX} bytes.`)
   if (bytes <= bytesMax) return
-  const text = `The ${what} takes ${bytes} bytes, but max.message.bytes of __consumer_offsets is ${bytesMax}.`
+  const text = `The ${what} is ${bytes} bytes, but max.message.bytes for __consumer_offsets is ${bytesMax}.`
   throw new KafkaError('INVALID_REQUEST', text)
 }
 

@@ -29,10 +29,13 @@ export function requireValidHeartbeat(request: HeartbeatRequest): void {
   requireValidRequest(memberEpoch >= STATIC_LEAVE_EPOCH, 'The memberEpoch is below -2.')
   requireValidRequest(
     memberEpoch !== STATIC_LEAVE_EPOCH || instanceId !== null,
-    'Epoch -2 needs an instanceId.',
+    'Epoch -2 requires an instanceId.',
   )
   const hasTimeout = rebalanceTimeoutMs !== SAME_TIMEOUT
-  requireValidRequest(memberEpoch !== JOIN_EPOCH || hasTimeout, 'A join needs a rebalanceTimeoutMs.')
+  requireValidRequest(
+    memberEpoch !== JOIN_EPOCH || hasTimeout,
+    'A join request requires a rebalanceTimeoutMs.',
+  )
 }
 
 /** Returns the metadata that members of all types have, after a request. */

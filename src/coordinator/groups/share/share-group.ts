@@ -181,7 +181,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (done.length > 0) {
       this.#writeTopics()
       this.#watch.reset()
-      if (this.size > 0) this.invalidate('partitions-initialized', 'partitions are initialized')
+      if (this.size > 0) this.invalidate('partitions-initialized', 'partitions were initialized')
     }
     this.advance()
   }
@@ -190,8 +190,11 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   beginAlteration(names: readonly string[]): number {
     this.requireEmpty()
     if (!this.#initialize(names, { isAwaited: false }))
-      throw new KafkaError('GROUP_MAX_SIZE_REACHED', `The broker is full: ${this.world.memory.shortage}.`)
-    this.invalidate('partitions-initialized', 'its offsets are altered')
+      throw new KafkaError(
+        'GROUP_MAX_SIZE_REACHED',
+        `The broker has no memory left for groups: ${this.world.memory.shortage}.`,
+      )
+    this.invalidate('partitions-initialized', 'its offsets were altered')
     this.advance()
     return this.generation
   }
@@ -247,7 +250,8 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     this.#absentTopics = this.#countAbsent(this.#readers.keys())
     const hasRoom = this.#initialize(this.#readers.keys(), { isAwaited: true })
     this.#lookAt = hasRoom ? Number.POSITIVE_INFINITY : clock.mono() + MEMORY_RETRY_MS
-    if (!hasRoom) this.addLogLine(`no room for more partitions, because ${this.world.memory.shortage}`)
+    if (!hasRoom)
+      this.addLogLine(`not enough memory for more partitions, because ${this.world.memory.shortage}`)
   }
 
   protected override advance(): void {
@@ -271,7 +275,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (old.length === names.length && old.every((name, i) => name === names[i])) return
     this.invalidate(
       'subscription-changed',
-      `${memberId} has another subscription`,
+      `${memberId} changed its subscription`,
       this.members.find(memberId),
     )
     for (const name of names) if (adjustCount(this.#readers, name, 1) === 1) this.#watch.reset()
@@ -346,7 +350,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const silent = this.members.all().filter(member => member.sessionDeadline - sessionTimeoutMs < lastHeard)
     const ids = new Set(silent.map(({ id }) => id))
     if (ids.symmetricDifference(this.#silent).size > 0)
-      this.invalidate('silence-changed', `${ids.size} members are silent`)
+      this.invalidate('silence-changed', `${ids.size} members are missing heartbeats`)
     this.#silent = ids
     this.#checkAt = now + CHECK_MS
   }

@@ -14,7 +14,7 @@ const JOIN_WAIT_MS = 500
 
 /** The limit is Kafka's. It is the length of a UUID. */
 export function requireValidMemberId(memberId: string | null): void {
-  requireValidRequest(!!memberId && memberId.length <= 36, 'The memberId needs 1 to 36 characters.')
+  requireValidRequest(!!memberId && memberId.length <= 36, 'The memberId must be 1 to 36 characters long.')
 }
 
 export function requireValidShareHeartbeat(request: ShareHeartbeat): void {
@@ -25,7 +25,7 @@ export function requireValidShareHeartbeat(request: ShareHeartbeat): void {
   requireValidRequest(memberEpoch >= LEAVE_EPOCH, 'The memberEpoch is below -1.')
   requireValidRequest(
     memberEpoch !== JOIN_EPOCH || !!subscribedTopicNames?.length,
-    'A join needs subscribedTopicNames.',
+    'A join request requires subscribedTopicNames.',
   )
 }
 

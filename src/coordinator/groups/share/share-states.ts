@@ -60,7 +60,7 @@ export class ShareStates {
     if (!group.isChangeDue) return
     const tasks = this.#tasksOf(group)
     const report = (err: unknown) => {
-      const text = 'a share group waits for the share coordinator'
+      const text = 'a share group is waiting for the share coordinator'
       if (this.#has(group)) this.#context.logger.limited('share states', { group: group.id, err }, text)
     }
     const again = () => {

@@ -256,7 +256,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const matters = (one?: StreamsMetadata) =>
       one && [one.processId, one.rackId, one.clientTags, one.topologyEpoch]
     if (!isDeepStrictEqual(matters(before), matters(after)))
-      this.invalidate('metadata-changed', `${memberId} has other metadata`, this.members.find(memberId))
+      this.invalidate('metadata-changed', `${memberId} changed its metadata`, this.members.find(memberId))
     if (before?.userEndpoint || after?.userEndpoint) this.#forgetEndpoints()
     if (!after) this.reports.delete(memberId)
     if (this.size === 0) this.#shutdownBy = undefined
@@ -318,7 +318,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   #newTopologyOf(sent: StreamsTopology): PlannedTopology | undefined {
     if (this.#topology.equals(sent) || (this.size > 0 && sent.epoch < this.#topology.epoch)) return undefined
     if (this.size > 0) {
-      const text = `The group runs another topology. Stop all its members, and wait until it is empty.`
+      const text =
+        'The group is running a different topology. Stop all its members, and wait until it is empty.'
       throw new KafkaError('INVALID_REQUEST', text)
     }
     const { length } = encodeRecordValue(topologyRecord, sent)
@@ -333,7 +334,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       !this.members.ownersOf(key, number).includes(member)
     requireValidRequest(
       !!problem || !someItem(owned, isUnknown),
-      'The member owns a task that the topology lacks.',
+      'The member owns a task that is not in the topology.',
     )
   }
 
@@ -350,7 +351,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     if (this.world.clock.mono() < this.#firstTargetAt)
       add(
         StreamsStatusCode.ASSIGNMENT_DELAYED,
-        'The group waits for more members: see streams.initial.rebalance.delay.ms.',
+        'The group is waiting for more members: see streams.initial.rebalance.delay.ms.',
       )
     if (problem) add(problem.statusCode, problem.statusDetail)
     if (this.#shutdownBy !== undefined)

@@ -42,19 +42,19 @@ export function requireValidStreamsHeartbeat(request: StreamsHeartbeat, client: 
   const isJoin = memberEpoch === JOIN_EPOCH
   requireValidRequest(
     !isJoin || lists.every(list => list?.length === 0),
-    'A join needs three empty lists of tasks.',
+    'A join request requires three empty task lists.',
   )
   requireValidRequest(
     lists.every(Boolean) || !lists.some(Boolean),
-    'The lists of tasks must all be null, or none.',
+    'The task lists must be either all null or all non-null.',
   )
   requireValidRequest(
     isJoin === (topology !== null),
-    'A join needs a topology, and no other request may have one.',
+    'A join request requires a topology, and no other request may contain one.',
   )
   for (const offsets of [request.taskOffsets ?? [], request.taskEndOffsets ?? []]) {
     const tasks = new Set(offsets.map(({ subtopologyId, partition }) => `${subtopologyId} ${partition}`))
-    requireValidRequest(tasks.size === offsets.length, 'A list of task offsets has a task twice.')
+    requireValidRequest(tasks.size === offsets.length, 'A list of task offsets contains a task twice.')
   }
   if (topology) requireValidTopology(topology, client.isReserved)
 }

@@ -66,23 +66,23 @@ test('a source topic can be the changelog of its table', () => {
 
 test.each([
   [{ sourceTopics: ['two', 'five'], ...joined([0, 1], []) }, 'two has 2, five has 5'],
-  [{ sourceTopics: ['huge'] }, `may have ${TASKS_MAX}`],
+  [{ sourceTopics: ['huge'] }, `the limit is ${TASKS_MAX}`],
 ])('assigns no tasks if the partitions do not fit: %#', (part, text) => {
   expect(plan(part).problem).toEqual({ statusCode: 2, statusDetail: expect.stringContaining(text) })
 })
 
 test.each<[string, Partial<Subtopology>[]]>([
   [
-    'in a loop',
+    'part of a cycle',
     [{ sourceTopics: ['t'], repartitionSourceTopics: [internal('r')], repartitionSinkTopics: ['r'] }],
   ],
   ['No subtopology writes', [{ repartitionSourceTopics: [internal('r')] }]],
   ['reads no topic', [{}]],
   ['ASCII letters', [{ sourceTopics: ['a b'] }]],
-  ['number of partitions open', [{ sourceTopics: ['t'], stateChangelogTopics: [internal('c', 1)] }]],
+  ['must not specify a partition count', [{ sourceTopics: ['t'], stateChangelogTopics: [internal('c', 1)] }]],
   ['an index without a topic', [{ sourceTopics: ['t'], ...joined([1], []) }]],
   ['the same id', [{ sourceTopics: ['t'] }, { subtopologyId: '0', sourceTopics: ['u'] }]],
-  ['more than 100 characters', [{ subtopologyId: 'x'.repeat(101), sourceTopics: ['t'] }]],
+  ['longer than 100 characters', [{ subtopologyId: 'x'.repeat(101), sourceTopics: ['t'] }]],
   ['more than', Array(SUBTOPOLOGIES_MAX + 1).fill({ sourceTopics: ['t'] })],
 ])('refuses a topology that can never work: %s', (text, parts) => {
   expect(() => requireValidTopology(topologyOf(...parts), () => false)).toThrow(

@@ -81,19 +81,19 @@ export function requireValidTopology(
 ): void {
   const { subtopologies } = topology
   const hasRegex = subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0)
-  requireValidRequest(!hasRegex, 'A streams group cannot read topics by a regular expression.')
+  requireValidRequest(!hasRegex, 'A streams group cannot subscribe to topics by regular expression.')
   if (subtopologies.length > SUBTOPOLOGIES_MAX) refuse(`It has more than ${SUBTOPOLOGIES_MAX} subtopologies`)
   if (new Set(subtopologies.map(one => one.subtopologyId)).size < subtopologies.length)
     refuse('Two subtopologies have the same id')
   for (const name of topologyTopicsOf(topology)) {
-    const fault = isReserved(name) ? 'it belongs to the broker' : validateTopicName(name)
+    const fault = isReserved(name) ? 'it is internal to the broker' : validateTopicName(name)
     if (fault) refuse(`It cannot use the topic ${name}: ${fault}`)
   }
   for (const one of subtopologies) {
     if (one.subtopologyId.length > SUBTOPOLOGY_ID_MAX)
-      refuse(`The id of a subtopology has more than ${SUBTOPOLOGY_ID_MAX} characters`)
+      refuse(`A subtopology id is longer than ${SUBTOPOLOGY_ID_MAX} characters`)
     const fixed = one.stateChangelogTopics.find(({ partitions }) => partitions !== 0)
-    if (fixed) refuse(`The changelog topic ${fixed.name} must leave its number of partitions open`)
+    if (fixed) refuse(`The changelog topic ${fixed.name} must not specify a partition count`)
     if (subtopologyInputsOf(one).length === 0) refuse(`Subtopology ${one.subtopologyId} reads no topic`)
     if (copartitionGroupsOf(one).some(names => names.includes(undefined)))
       refuse(`A copartition group of subtopology ${one.subtopologyId} has an index without a topic`)
@@ -135,14 +135,14 @@ export function planTopology(
   if (total > TASKS_MAX)
     return blocked(
       StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS,
-      `The topology has ${total} tasks, and may have ${TASKS_MAX}.`,
+      `The topology has ${total} tasks, but the limit is ${TASKS_MAX}.`,
     )
   const missing: StreamsInternalTopic[] = []
   for (const topic of internal.values()) {
     const [wanted, found] = [partitions.get(topic.name)!, partitionsOf(topic.name)]
     if (found === undefined) missing.push({ ...topic, partitions: wanted })
     else if (found !== wanted) {
-      const text = `The internal topic ${topic.name} has ${found} partitions, but the topology needs ${wanted}.`
+      const text = `The internal topic ${topic.name} has ${found} partitions, but the topology requires ${wanted}.`
       return blocked(StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS, text)
     }
   }
@@ -173,12 +173,12 @@ function countRepartitions(
   const countOf = (name: string): number => {
     const own = writers.get(name) ?? []
     const count = counts.get(name) ?? maxOf(own.map(({ one }) => widthOf(one)))
-    if (count === 0) refuse(`No subtopology writes the repartition topic ${name}`)
+    if (count === 0) refuse(`No subtopology writes to the repartition topic ${name}`)
     counts.set(name, count)
     return count
   }
   const widthOf = (one: Subtopology): number => {
-    if (widths.get(one) === 0) refuse(`Subtopology ${one.subtopologyId} is in a loop`)
+    if (widths.get(one) === 0) refuse(`Subtopology ${one.subtopologyId} is part of a cycle`)
     if (!widths.has(one)) {
       widths.set(one, 0)
       const repartitions = one.repartitionSourceTopics.map(({ name }) => countOf(name))
@@ -205,7 +205,7 @@ function copartition(
     const count = maxOf(counts)
     if (given.length > 0 && counts.some(other => other !== count)) {
       const list = listOf(given.map(name => `${name} has ${partitions.get(name)}`))
-      return `Topics that are joined must have equally many partitions, but ${list}.`
+      return `Joined topics must have the same number of partitions, but ${list}.`
     }
     for (const name of names) partitions.set(name, count)
   }

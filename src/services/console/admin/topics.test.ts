@@ -71,7 +71,9 @@ test('sizes and rates count each partition once, and a broker that is frozen or 
       await cluster.pause(10_000)
       const alone = await fixture.call('GET /overview', {})
       expect(alone).toMatchObject({ controllerId: -1, topics: 2, leaderless: 4 })
-      expect(JSON.stringify(alone.brokers[0])).toContain('a majority of the nodes must reach each other')
+      expect(JSON.stringify(alone.brokers[0])).toContain(
+        'a majority of the nodes must be able to reach each other',
+      )
       expect(await fixture.call('GET /topic', { name: 'orders' })).toMatchObject({ leaderless: 3 })
       expect((await fixture.call('GET /configs', { type: 'topic', name: 'orders' })).configs).not.toEqual([])
     },

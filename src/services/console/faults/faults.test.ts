@@ -33,7 +33,7 @@ test('a broker without --dev takes no fault from a broker with it', () =>
   ConsoleFixture.play(
     async fixture => {
       expect((await fixture.call('POST /faults', REFUSE)).missed).toEqual([
-        'Broker 2 does not run with --dev.',
+        'Broker 2 is not running with --dev.',
       ])
       await fixture.cluster.createTopic('orders', [[2]])
       await fixture.produce('orders', ['tea'])
@@ -62,7 +62,9 @@ test('an impossible fault is refused with its reason, and so is the 21st', () =>
     async fixture => {
       const add = (fault: object) => fixture.call('POST /faults', { ...REFUSE, ...fault })
       await expect(add({ api: '__proto__' })).rejects.toThrow('does not support __proto__')
-      await expect(add({ effect: { kind: 'error', error: 'toString' } })).rejects.toThrow('no error toString')
+      await expect(add({ effect: { kind: 'error', error: 'toString' } })).rejects.toThrow(
+        'no error named toString',
+      )
       await expect(add({ api: 'Heartbeat', options: { topic: 'a' } })).rejects.toMatchObject({ status: 400 })
       await expect(add({ broker: 7 })).rejects.toMatchObject({ status: 503 })
       for (let count = 0; count < 20; count++) await add({})

@@ -159,7 +159,7 @@ class KeptRecords {
       if (isTombstone) this.hasTombstones = true
       if (isTombstone && !isKnown) this.hasUnknownTombstones = true
     })
-    if (!cursor.isAtEnd) throw new KafkaError('INVALID_RECORD', `batch holds more than ${count} records`)
+    if (!cursor.isAtEnd) throw new KafkaError('INVALID_RECORD', `batch contains more than ${count} records`)
   }
 
   /** Encodes the kept records. Their timestamps are relative to the horizon, or else to the first one. */

@@ -81,7 +81,7 @@ async function cutPredecessor(disk: Disk, folder: string, baseOffset: number, en
     const header = Buffer.alloc(BATCH_HEADER_BYTES)
     if ((await file.read(segmentBytes, header)) > 0) {
       if (baseOffsetOf(header, 0) !== endOffset)
-        throw new CorruptionError(file.path, segmentBytes, `offset ${endOffset} does not begin here`)
+        throw new CorruptionError(file.path, segmentBytes, `offset ${endOffset} does not start here`)
       await file.truncate(segmentBytes)
     }
     await file.sync()
@@ -135,7 +135,7 @@ async function endOfSwap(disk: Disk, folder: string, baseOffset: number): Promis
       const bytes = await file.read(position, header)
       const isWhole = bytes === header.length && magicOf(header, 0) === 2
       if (!isWhole || batchBytesOf(header, 0) < BATCH_HEADER_BYTES) {
-        throw new CorruptionError(path, position, 'no record batch begins here')
+        throw new CorruptionError(path, position, 'no record batch starts here')
       }
       endOffset = lastOffsetOf(header, 0) + 1
     }

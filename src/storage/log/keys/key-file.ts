@@ -35,7 +35,7 @@ export function formatKeyFile({ baseOffset, endOffset, segmentBytes, sketch }: S
 
 export function parseKeyFile(bytes: Buffer, file: string): SegmentKeys {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
-  if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
+  if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is truncated')
   return {
     baseOffset: readStoredInt64(body, 0, file),
     endOffset: readStoredInt64(body, 8, file),

@@ -113,7 +113,7 @@ export function* describeAbortedTransactions(bytes: Buffer, file: string): Itera
 
 function readEntry(bytes: Buffer, at: number, file: string): AbortedTransaction {
   if (at + ABORTED_ENTRY_BYTES > bytes.length)
-    throw new CorruptionError(file, at, 'its last entry is cut off')
+    throw new CorruptionError(file, at, 'its last entry is truncated')
   const version = bytes.readInt16BE(at)
   if (version !== VERSION) throw new UnknownVersionError(file, version, VERSION)
   return {

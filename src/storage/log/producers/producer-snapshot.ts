@@ -69,7 +69,7 @@ export function parseProducerSnapshot(
   file: string,
   endOffset = parseSegmentName(file.slice(file.lastIndexOf('/') + 1))?.baseOffset ?? Number.MAX_SAFE_INTEGER,
 ): ProducerEntry[] {
-  if (bytes.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'its header is cut off')
+  if (bytes.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'its header is truncated')
   const version = bytes.readInt16BE(0)
   if (crc32c(bytes, COUNT_AT, bytes.length) !== bytes.readUInt32BE(CRC_AT)) {
     throw new CorruptionError(file, CRC_AT, 'its checksum does not match')
@@ -88,7 +88,7 @@ export function parseProducerSnapshot(
       throw new CorruptionError(
         file,
         at,
-        `producer ${producerId} appears twice, or has offsets from ${endOffset} on`,
+        `producer ${producerId} appears twice, or has offsets at or after ${endOffset}`,
       )
     }
     ids.add(producerId)

@@ -217,12 +217,15 @@ export class ProducerState implements ProducerHolder {
    */
   checkEnd(end: TransactionEnd): number | undefined {
     if (end.lastOffset !== undefined && this.findInTransaction(end.producerId)?.lastOffset !== end.lastOffset)
-      throw new KafkaError('INVALID_TXN_STATE', 'the transaction has ended or grown')
+      throw new KafkaError('INVALID_TXN_STATE', 'the transaction has ended or has new records')
     const latest = this.#latest.get(end.producerId)
     if (!latest) return undefined
     const { marker, producerEpoch, coordinatorEpoch, currentTxnFirstOffset } = latest
     if (end.coordinatorEpoch < coordinatorEpoch)
-      throw new KafkaError('TRANSACTION_COORDINATOR_FENCED', `term ${coordinatorEpoch} has replaced it`)
+      throw new KafkaError(
+        'TRANSACTION_COORDINATOR_FENCED',
+        `the coordinator was fenced by coordinator epoch ${coordinatorEpoch}`,
+      )
     requireEpoch(latest, end.producerEpoch)
     if (end.producerEpoch > producerEpoch) return undefined
     const isSame = marker && end.coordinatorEpoch === coordinatorEpoch && marker.isAbort !== end.isCommit
@@ -508,7 +511,7 @@ function outOfOrder(
 ): KafkaError {
   return new KafkaError(
     'OUT_OF_ORDER_SEQUENCE_NUMBER',
-    `producer ${producerId} is at epoch ${producerEpoch} and sequence ${lastSequence}; ` +
-      `the batch has epoch ${epoch} and begins at ${sequence}`,
+    `producer ${producerId} is at epoch ${producerEpoch} and sequence ${lastSequence}; the batch has ` +
+      `epoch ${epoch} and starts at ${sequence}`,
   )
 }

@@ -12,7 +12,7 @@ export class LogRefusedError extends CorruptionError {
   /** `reason` should end with a sentence that tells the operator what to do. */
   constructor(file: string, position: number, reason: string) {
     super(file, position, reason)
-    this.message = position === 0 ? `${file}: ${reason}` : `${file} from position ${position} on: ${reason}`
+    this.message = position === 0 ? `${file}: ${reason}` : `${file} from position ${position}: ${reason}`
   }
 }
 
@@ -21,5 +21,5 @@ export class LogRefusedError extends CorruptionError {
  * and the names of the two topics differ only in case.
  */
 export const SHARED_FOLDER =
-  'the disk ignores case, and another topic has a folder of this name. Delete one of the two topics, or move the data folder to a disk ' +
-  'that distinguishes upper and lower case'
+  'the file system is case-insensitive, and another topic already uses this directory name. Delete one ' +
+  'of the two topics, or move the data directory to a case-sensitive file system'

@@ -257,7 +257,7 @@ class Recovery {
   async #openFolder(): Promise<void> {
     const { disk } = this.#environment
     const exists = await disk.exists(this.path)
-    if (!exists && this.#hasFolder) throw new CorruptionError(this.path, 0, 'the folder is missing')
+    if (!exists && this.#hasFolder) throw new CorruptionError(this.path, 0, 'the directory is missing')
     // A power cut may have removed the topic id, or have interrupted the creation of the folder.
     if (!this.#hasFolder || !this.#input.isClean)
       await restoreTopicId(disk, this.path, this.#input.checkpoint.topicId)
@@ -285,7 +285,7 @@ class Recovery {
     const first = Math.min(...bases)
     if (isCatalogued && bases.size > 0 && first > this.#startOffset) {
       const path = `${this.path}/${segmentName(first, '.log')}`
-      const reason = `it is the first segment, and the log begins at ${this.#startOffset}`
+      const reason = `it is the first segment, and the log starts at ${this.#startOffset}`
       throw new CorruptionError(path, 0, reason)
     }
     for (const baseOffset of [...bases].sort((a, b) => a - b)) {
@@ -365,7 +365,7 @@ class Recovery {
       throw new CorruptionError(
         error.file,
         0,
-        'it is damaged or missing, and cannot be restored from the log',
+        'it is corrupt or missing, and cannot be restored from the log',
       )
     })
     this.#producers.load(producers, from.endOffset, checkpoint.earlierBatches)
@@ -394,7 +394,7 @@ class Recovery {
         segment.baseOffset === next || (segment.baseOffset > next && this.#mayHaveGapAt(segment.baseOffset))
       if (i > indexOfFirst && !isNext) {
         const before = this.#segments[i - 1]!
-        const reason = `the next segment begins at ${segment.baseOffset} instead of ${next}`
+        const reason = `the next segment starts at ${segment.baseOffset} instead of ${next}`
         await this.#endAt(i - 1, before.sizeBytes, reason, indexOfFirst)
         return
       }
@@ -551,7 +551,7 @@ class Recovery {
     const bytes = segment.sizeBytes - position + later.reduce((sum, one) => sum + one.sizeBytes, 0)
     this.#environment.logger.warn(
       { event: 'torn-tail-cut', segment: segment.path, position, bytes, reason },
-      `cut ${bytes} bytes of a torn tail`,
+      `truncated ${bytes} bytes of a torn write`,
     )
     for (const one of later) await one.remove()
     await this.#environment.handles.use(segment.path, 'write', file => file.truncate(position))

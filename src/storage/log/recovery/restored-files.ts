@@ -33,8 +33,9 @@ import type { LogPosition } from './known-position.ts'
 import { LogRefusedError } from './log-refused-error.ts'
 
 const LOST_PRODUCERS =
-  'it is damaged or missing, and cannot be restored from the log, which no longer has all batches. Restore the file from a copy, or run ' +
-  '`loggerhead repair` without --cut-at. That loses no record, but if a producer sends a batch again, it may be stored twice'
+  'it is corrupt or missing, and cannot be restored from the log, which no longer contains all ' +
+  'batches. Restore the file from a copy, or run `loggerhead repair` without --cut-at. The repair ' +
+  'loses no records, but a batch that a producer retries may be stored twice'
 
 /** The part of a log that is durable in the segments' files. */
 export interface DurableLog {
@@ -217,6 +218,6 @@ async function replace(environment: LogEnvironment, path: string, bytes: Buffer)
 function logRestoredFile({ logger }: LogEnvironment, file: string): void {
   logger.warn(
     { event: 'file-restored', file },
-    `${file} was damaged or missing, and was restored from the log`,
+    `${file} was corrupt or missing, and was restored from the log`,
   )
 }

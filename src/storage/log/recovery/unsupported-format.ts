@@ -64,7 +64,8 @@ function isWholeBatch(buffer: Buffer, at: number, end: number): boolean {
 /** Returns an explanation for the operator: which format the messages have, and how to read them. */
 function describe(magic: number): string {
   return magic < BATCH_MAGIC
-    ? `messages of format v${magic} begin here, which only Apache Kafka reads. They are kept. To use the topic here, start Apache Kafka ` +
-        'on its folder, and copy the topic to this broker with a consumer and a producer'
-    : `messages of format v${magic} begin here, which this version does not know. They are kept. Start the version that wrote them`
+    ? `messages in format v${magic} start here, which only Apache Kafka can read. They are kept. To use ` +
+        'the topic here, start Apache Kafka on its directory, and copy the topic to this broker with a ' +
+        'consumer and a producer'
+    : `messages in format v${magic} start here, which this version does not support. They are kept. Start the version that wrote them`
 }

@@ -95,7 +95,7 @@ export function openBlock(
 ): Buffer {
   const end = at + length
   if (end + BLOCK_TRAILER_BYTES > bytes.length)
-    throw new CorruptionError(file, position, 'a block is cut off')
+    throw new CorruptionError(file, position, 'a block is truncated')
   const sum = crc32c(bytes, at, end + 1, seedOf(fileNumber, position))
   if (sum !== bytes.readUInt32BE(end + 1)) {
     throw new CorruptionError(file, position, 'the checksum of a block does not match')

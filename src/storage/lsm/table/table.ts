@@ -262,7 +262,7 @@ async function allOf(promises: readonly Promise<unknown>[]): Promise<void> {
 
 async function readParts(file: File, { number, bytes }: TableDescription): Promise<TableParts> {
   const size = await file.size()
-  if (size !== bytes) throw new CorruptionError(file.path, size, `it has ${size} bytes in place of ${bytes}`)
+  if (size !== bytes) throw new CorruptionError(file.path, size, `it is ${size} bytes instead of ${bytes}`)
   const footerBytes = Buffer.allocUnsafeSlow(FOOTER_BYTES)
   await file.read(Math.max(0, size - FOOTER_BYTES), footerBytes)
   const footer = openFooter(footerBytes, file.path)

@@ -92,7 +92,7 @@ export class ValueFile extends SharedFile implements BlockOwner {
       this.#file = await this.#context.disk.open(this.path, { mode: 'read' })
     } catch (error) {
       throw hasCode(error, 'ENOENT')
-        ? new CorruptionError(this.path, 0, 'a table points into it, and it is missing')
+        ? new CorruptionError(this.path, 0, 'a table points into it, but it is missing')
         : error
     }
     const header = Buffer.allocUnsafeSlow(VALUE_HEADER_BYTES)

@@ -208,7 +208,7 @@ test('a tree with a missing or exchanged value file is not opened', async () => 
   await engine.close()
   const [first, second] = await valueFilesOn(disk)
   await disk.rename(`${FOLDER}/${first}`, `${FOLDER}/elsewhere`)
-  await expect(open(disk)).rejects.toThrow('a table points into it, and it is missing')
+  await expect(open(disk)).rejects.toThrow('a table points into it, but it is missing')
   await disk.rename(`${FOLDER}/elsewhere`, `${FOLDER}/${second}`)
   await expect(open(disk)).rejects.toThrow(CorruptionError)
 })
