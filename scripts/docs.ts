@@ -84,21 +84,21 @@ function apisPage(served: readonly KafkaHandler[]): string {
     .map(({ api, notes }) => `| ${api.name} | ${api.key} | ${cell(rightText(api.name))} | ${cell(notes)} |`)
   return `${generated}# APIs
 
-Kafka 4.4 has ${rows.length} APIs for clients. Loggerhead supports ${forClients.filter(({ key }) => byKey.has(key)).length} of them. ApiVersions does not advertise the others, so clients
-notice at once: the Java client and Kafka's tools throw UnsupportedVersionException, kafkajs throws KafkaJSServerDoesNotSupportApiKey.
+This page lists the Kafka APIs and versions that Loggerhead supports: ${forClients.filter(({ key }) => byKey.has(key)).length} of the ${rows.length} client APIs in Kafka 4.4.
+ApiVersions advertises only what is supported, so a client notices immediately if something is missing.
 
-A user needs the rights in this table if the cluster has [access rules](../guides/authorization.md).
+The permissions apply only if the cluster enforces [ACLs](../guides/authorization.md).
 
-| Key | API | Kafka 4.4 | Loggerhead | Rights | Notes |
+| Key | API | Kafka 4.4 | Loggerhead | Permissions | Notes |
 | ---: | --- | --- | --- | --- | --- |
 ${rows.join('\n')}
 
 ## Loggerhead's own APIs
 
-The command uses these on the same listeners, for operations that Kafka lacks. ApiVersions lists them only if the request has the tagged field
-\`includeOwnApis\`, so other clients never see them. A proxy that parses Kafka's protocol must let them pass.
+The \`loggerhead\` command uses these APIs, on the same listeners, for operations that Kafka lacks. ApiVersions lists them only if the request
+includes the tagged field \`includeOwnApis\`, so other clients never see them. A proxy that parses the Kafka protocol must pass them through.
 
-| API | Key | Rights | Used by |
+| API | Key | Permissions | Used by |
 | --- | ---: | --- | --- |
 ${ownRows.join('\n')}
 `
@@ -117,7 +117,7 @@ function rightText(api: string): string {
   const parts = needed.flatMap(([operation, what]) =>
     operation === undefined ? [] : `${operationName(operation)} on ${what}`,
   )
-  const all = parts.join(', and ')
+  const all = parts.join(' and ')
   const main = clusterSuffices === undefined ? all : `${all}, or on the cluster`
   return [main, notes].filter(Boolean).join('; ') || 'none'
 }

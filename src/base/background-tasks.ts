@@ -146,12 +146,13 @@ export class BackgroundTasks {
   registerMetrics(metrics: Metrics): void {
     metrics.counter(
       'loggerhead_task_failures_total',
-      'Failures of a background task, or of a part of its work.',
+      'Failures of a background task or of one of its steps.',
       () => Array.from(this.#stats, ([task, { failures }]) => ({ labels: { task }, value: failures })),
     )
     metrics.gauge(
       'loggerhead_task_last_success_timestamp_seconds',
-      'When a background task last ran without a failure, or 0. Some tasks run only when they have work.',
+      'When a background task last succeeded, or 0 if it never has. Some tasks run only when they have ' +
+        'work.',
       () =>
         Array.from(this.#stats, ([task, stats]) => ({ labels: { task }, value: stats.lastSuccessSeconds })),
     )

@@ -255,7 +255,7 @@ export class HostedService {
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service
     if (service.tcp) {
-      const help = 'Bytes of requests and answers that the clients of this protocol hold in memory.'
+      const help = 'Bytes of requests and responses held in memory for the clients of this protocol.'
       broker.registry.gauge(
         `loggerhead_${this.port!.name}_request_bytes_held`,
         help,

@@ -12,7 +12,8 @@ export const addRaftVoter = handler(AddRaftVoter, {
   versions: [0, 1],
   isForController: true,
   notes:
-    'The node must be running. If the controller has chosen it as a voter already, nothing changes. Otherwise, the controller then no longer chooses the voters itself (`loggerhead.metadata.voters`).',
+    'The node must be running. Adding a node that the controller has already chosen as a voter changes ' +
+    'nothing. Adding any other stops automatic voter selection (`loggerhead.metadata.voters`).',
   async handle({ clusterId, voterId, voterDirectoryId, timeoutMs }, { broker }) {
     return outcomeOf(broker, async () => {
       requireCluster(broker.cluster, clusterId)

@@ -18,10 +18,10 @@ export const alterClientQuotas = handler(AlterClientQuotas, {
   versions: [0, 1],
   isForController: true,
   notes:
-    'Clients that have not logged in have the user ANONYMOUS. Produce counts the bytes of the request, Fetch those of the records. ' +
-    'request_percentage limits the time on the event loop, from decoding a request until its handler first waits. ' +
-    'A new client starts with the quota of one window (quota.window.size.seconds) instead of all windows. ' +
-    'Host names are not resolved, except localhost.',
+    'Unauthenticated clients count as the user ANONYMOUS. Produce quotas count request bytes, and ' +
+    'Fetch quotas count record bytes. request_percentage limits time on the event loop, from decoding ' +
+    'a request until its handler first waits. A new client starts with the quota of one window ' +
+    '(quota.window.size.seconds), not of all windows. Host names other than localhost are not resolved.',
   async handle(request, context) {
     const budget = budgetOf(context)
     const byEntity = new Map<string, QuotaAlteration[]>()

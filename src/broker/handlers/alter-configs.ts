@@ -12,7 +12,7 @@ import { handler } from '../dispatch/handler.ts'
 export const alterConfigs = handler(AlterConfigs, {
   versions: [0, 2],
   isForController: true,
-  notes: 'For all resources except loggers, as in Kafka.',
+  notes: 'Supports all resources except loggers, as in Kafka.',
   beforeForward: (request, { broker }) => broker.alterations.requireCertificates(alterationsOf(request)),
   async handle(request, context) {
     return { responses: await alterEach(alterationsOf(request), request.validateOnly, context) }

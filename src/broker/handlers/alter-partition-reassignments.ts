@@ -12,7 +12,7 @@ import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 export const alterPartitionReassignments = handler(AlterPartitionReassignments, {
   versions: [0, 1],
   isForController: true,
-  notes: `The balancer leaves the partitions where they are from then on, unless the client id is ${PLANNER_CLIENT_ID}.`,
+  notes: `The balancer no longer moves the reassigned partitions, unless the client id is ${PLANNER_CLIENT_ID}.`,
   async handle({ topics, allowReplicationFactorChange }, context) {
     const { broker, clientId } = context
     const moves = topics.flatMap(({ name, partitions }) =>

@@ -18,7 +18,8 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const alterReplicaLogDirs = handler(AlterReplicaLogDirs, {
   versions: [1, 2],
   notes:
-    'Moves one partition at a time, as fast as the disks allow. A move that is interrupted by a stop or a crash is cancelled, and the partition stays in its directory.',
+    'Moves one partition at a time, as fast as the disks allow. A shutdown or crash cancels the move, ' +
+    'and the partition stays in its original directory.',
   async handle({ dirs }, context) {
     const wanted = dirs.flatMap(({ path, topics }) =>
       topics.map(({ name, partitions }) => ({

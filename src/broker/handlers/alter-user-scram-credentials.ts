@@ -8,6 +8,6 @@ import { mayAlterCluster } from '../requests/access.ts'
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   versions: [0, 0],
   isForController: (_, context) => mayAlterCluster(context),
-  notes: 'A deleted user loses its open connections with their next request.',
+  notes: 'The open connections of a deleted user are closed on their next request.',
   handle: alterUsers,
 })

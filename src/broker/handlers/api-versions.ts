@@ -22,7 +22,8 @@ export const apiVersions: KafkaHandler = handler(ApiVersions, {
   versions: [0, 5],
   kind: 'dialog',
   notes:
-    'Requests in an unknown version get a response in version 0 with UNSUPPORTED_VERSION (35). A client that expects another cluster or node gets REBOOTSTRAP_REQUIRED (129).',
+    'A request with an unknown version gets a version 0 response with UNSUPPORTED_VERSION (35). A ' +
+    'client that expects a different cluster or node gets REBOOTSTRAP_REQUIRED (129).',
   handle(request, { version, broker, session }) {
     const isNamed = NAME.test(request.clientSoftwareName) && NAME.test(request.clientSoftwareVersion)
     if (version >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] }

@@ -14,7 +14,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const assignReplicasToDirs = handler(AssignReplicasToDirs, {
   versions: [0, 0],
   isAdvertised: () => false,
-  notes: 'Only for the brokers of the cluster, so ApiVersions does not list it.',
+  notes: 'Used only between brokers, so ApiVersions does not list it.',
   isForController: true,
   async handle({ brokerId, directories }, context) {
     if (!context.session.isInternal)

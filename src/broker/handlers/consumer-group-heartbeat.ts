@@ -16,7 +16,7 @@ import { groupContextOf } from '../groups/group-context.ts'
 export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
   versions: [0, 1],
   isAdvertised: broker => offersProtocol(broker, 'consumer'),
-  notes: 'The heartbeat interval is 100 ms while the group changes.',
+  notes: 'The heartbeat interval is 100 ms while the group is changing.',
   async handle(request, context) {
     const { broker } = context
     try {

@@ -11,7 +11,8 @@ export const createAcls = handler(CreateAcls, {
   versions: [1, 3],
   isForController: (_, context) => mayAlterCluster(context),
   notes:
-    'Codes that do not exist get INVALID_REQUEST. Kafka closes the connection, or returns an internal error.',
+    'Unknown codes return INVALID_REQUEST, whereas Kafka closes the connection or returns an internal ' +
+    'error.',
   async handle({ creations }, context) {
     const { broker } = context
     const wanted = creations.map(({ resourcePatternType, permissionType, ...acl }) => ({

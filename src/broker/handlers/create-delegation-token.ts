@@ -31,7 +31,8 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     request.isOwnerJaasUser = isJaasOwner(context, request.ownerPrincipalName, request.isOwnerJaasUser)
   },
   notes:
-    'Needs delegation.token.secret.key. A client that has logged in with a token cannot create another one.',
+    'Requires delegation.token.secret.key. A client that authenticated with a token cannot create ' +
+    'another one.',
   async handle(request, context) {
     const { broker, session } = context
     const owner = ownerOf(request, session)

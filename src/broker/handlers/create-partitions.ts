@@ -19,7 +19,8 @@ export const createPartitions = handler(CreatePartitions, {
   versions: [0, 3],
   isForController: true,
   notes:
-    'The number of partitions of __consumer_offsets is fixed, because groups are assigned to them by hash.',
+    'The partition count of `__consumer_offsets` is fixed, because groups are assigned to its ' +
+    'partitions by hash.',
   async handle(request, context) {
     const { metadata } = context.broker.cluster
     const added = request.topics.map(

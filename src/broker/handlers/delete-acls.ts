@@ -9,7 +9,7 @@ import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 export const deleteAcls = handler(DeleteAcls, {
   versions: [1, 3],
   isForController: (_, context) => mayAlterCluster(context),
-  notes: 'A response repeats at most 1,000 rules that an earlier filter has already matched.',
+  notes: 'A response repeats at most 1,000 ACLs that an earlier filter has already matched.',
   async handle({ filters }, context) {
     const { broker } = context
     try {

@@ -18,7 +18,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const deleteTopics = handler(DeleteTopics, {
   versions: [1, 6],
   isForController: true,
-  notes: 'The logs of services, `_schemas` and `__share_group_state` are refused with POLICY_VIOLATION.',
+  notes: 'Deleting the log of a service, `_schemas` or `__share_group_state` fails with POLICY_VIOLATION.',
   async handle(request, context) {
     const { cluster, agreement, throttle } = context.broker
     const wanted: Wanted[] =

@@ -25,7 +25,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const describeConfigs = handler(DescribeConfigs, {
   versions: [1, 4],
   kind: 'query',
-  notes: 'Loggers are `root` and `loggerhead`, which writes all lines.',
+  notes: 'There are two loggers: `root`, and `loggerhead`, which writes all messages.',
   async handle(request, context) {
     const stranger = request.resources.find(({ resourceType }) => !KINDS.has(resourceType))
     if (stranger) return { results: refuseAll(request.resources, stranger.resourceType) }

@@ -8,7 +8,7 @@ import { budgetOf } from '../requests/metered-request.ts'
 export const describeGroups = handler(DescribeGroups, {
   versions: [0, 6],
   kind: 'query',
-  notes: 'Up to v5, consumer groups and streams groups are shown with their members, and not as `Dead`.',
+  notes: 'Up to v5, consumer groups and streams groups are reported with their members instead of as `Dead`.',
   async handle(request, context) {
     const answer = await context.broker.groups.describe.classic(request, context, budgetOf(context))
     if (!request.includeAuthorizedOperations) return answer

@@ -16,7 +16,7 @@ export const describeQuorum = handler(DescribeQuorum, {
   versions: [0, 2],
   kind: 'query',
   isForController: true,
-  notes: 'The quorum of __cluster_metadata partition 0.',
+  notes: 'Describes the quorum of `__cluster_metadata` partition 0.',
   handle(request, { broker: { cluster, config }, session }) {
     if (!isAboutMetadata(request)) return unknown(request)
     const { term, highWatermark } = cluster.metadataLog

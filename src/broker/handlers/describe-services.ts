@@ -5,7 +5,7 @@ import { handler } from '../dispatch/handler.ts'
 export const describeServices = handler(DescribeServices, {
   versions: [0, 0],
   kind: 'query',
-  notes: '`loggerhead kv`, `schema` and the other commands for services',
+  notes: '`loggerhead kv`, `schema` and the other service commands',
   handle: (_, { broker }) => ({
     nodeId: broker.cluster.nodeId,
     ...(broker.describePorts?.() ?? { instanceId: '', ports: [] }),

@@ -25,7 +25,8 @@ const { PREFERRED, UNCLEAN } = ElectionType
 export const electLeaders = handler(ElectLeaders, {
   versions: [0, 2],
   notes:
-    'An unclean election lets the best remaining copy go on alone after a majority was lost. There is none if a majority can be reached.',
+    'An unclean election lets the best remaining replica continue alone after the majority is lost. It ' +
+    'is not held while a majority is reachable.',
   isForController: ({ electionType }) => electionType === UNCLEAN,
   async handle({ electionType, topicPartitions, allowEmpty }, context) {
     const { broker } = context

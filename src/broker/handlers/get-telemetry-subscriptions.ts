@@ -11,7 +11,8 @@ export const getTelemetrySubscriptions = handler(GetTelemetrySubscriptions, {
   versions: [0, 0],
   isAdvertised: ({ telemetry }) => telemetry.hasSubscriptions,
   notes:
-    'Requests cumulative values, while Kafka requests deltas. Advertised only while there is a client metrics subscription.',
+    'Requests cumulative values, whereas Kafka requests deltas. Advertised only while a client metrics ' +
+    'subscription exists.',
   handle(request, context) {
     try {
       return context.broker.telemetry.subscriptionsFor(request, telemetryClientOf(context))

@@ -14,7 +14,7 @@ export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {
   // Each broker has loggers of its own. The controller stores all other settings.
   isForController: ({ resources }) =>
     resources.some(({ resourceType }) => resourceType !== ConfigResourceCode.BROKER_LOGGER),
-  notes: 'For topics, brokers, loggers, groups and client metrics.',
+  notes: 'Supports topics, brokers, loggers, groups and client metrics.',
   beforeForward: (request, { broker }) => broker.alterations.requireCertificates(alterationsOf(request)),
   async handle(request, context) {
     return { responses: await alterEach(alterationsOf(request), request.validateOnly, context) }

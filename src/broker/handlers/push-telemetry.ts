@@ -10,7 +10,7 @@ import { telemetryClientOf } from './get-telemetry-subscriptions.ts'
 export const pushTelemetry = handler(PushTelemetry, {
   versions: [0, 0],
   isAdvertised: ({ telemetry }) => telemetry.hasSubscriptions,
-  notes: 'Accepts gauges and sums, and ignores histograms. A push may have 4 MiB after decompression.',
+  notes: 'Accepts gauges and sums, and ignores histograms. A push is limited to 4 MiB after decompression.',
   handle: (request, context) =>
     outcomeOf(context.broker, () => context.broker.telemetry.push(request, telemetryClientOf(context))),
 })

@@ -8,8 +8,7 @@ import { outcomeOf } from '../requests/wire-error.ts'
 export const removeRaftVoter = handler(RemoveRaftVoter, {
   versions: [0, 0],
   isForController: true,
-  notes:
-    'After it has removed a running voter, the controller no longer chooses the voters itself (`loggerhead.metadata.voters`).',
+  notes: 'Removing a running voter stops automatic voter selection (`loggerhead.metadata.voters`).',
   async handle({ clusterId, voterId, voterDirectoryId }, { broker }) {
     return outcomeOf(broker, async () => {
       requireCluster(broker.cluster, clusterId)

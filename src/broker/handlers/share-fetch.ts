@@ -36,7 +36,7 @@ type Request = RequestOf<typeof ShareFetch>
 export const shareFetch = handler(ShareFetch, {
   versions: [1, 2],
   kind: 'poll',
-  notes: 'The response leaves as soon as it has a record, even if minBytes is larger.',
+  notes: 'Responds as soon as one record is available, even if minBytes is larger.',
   impliedEntries: ({ groupId, memberId }, { broker }) =>
     broker.shareGroups.sessions.find(groupId ?? '', memberId ?? '')?.partitions.size ?? 0,
   async handle(request, context) {

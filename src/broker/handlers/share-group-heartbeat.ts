@@ -15,7 +15,8 @@ import { isAllowedOnTopic } from '../requests/access.ts'
 export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
   versions: [1, 1],
   notes:
-    'The first response has the assignment. A partition gets at least three members, if there are three.',
+    'The first response contains the assignment. Each partition is assigned at least three members if ' +
+    'the group has that many.',
   async handle(request, context) {
     try {
       requireHeartbeatRights(context, 'share', request.subscribedTopicNames ?? [])

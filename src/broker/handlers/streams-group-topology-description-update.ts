@@ -7,6 +7,6 @@ import { outcomeOf } from '../requests/wire-error.ts'
 export const streamsGroupTopologyDescriptionUpdate = handler(StreamsGroupTopologyDescriptionUpdate, {
   versions: [0, 0],
   isAdvertised: broker => offersProtocol(broker, 'streams'),
-  notes: 'Needs no plugin. The description is kept in memory, and a new coordinator asks for it again.',
+  notes: 'Requires no plugin. The description is kept in memory, so a new coordinator requests it again.',
   handle: (request, { broker }) => outcomeOf(broker, () => broker.groups.describeTopology(request)),
 })

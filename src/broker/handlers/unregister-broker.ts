@@ -6,7 +6,7 @@ import { outcomeOf } from '../requests/wire-error.ts'
 export const unregisterBroker = handler(UnregisterBroker, {
   versions: [0, 0],
   isForController: true,
-  notes: 'The broker must be stopped or drained, and its partitions must have moved to others.',
+  notes: 'The broker must be stopped or drained, and its partitions must have moved to other brokers.',
   async handle({ brokerId }, { broker }) {
     const outcome = await outcomeOf(broker, () => broker.cluster.assignments.unregister(brokerId))
     // Kafka's message for success is empty, and not null.

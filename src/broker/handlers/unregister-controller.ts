@@ -14,7 +14,9 @@ import { outcomeOf } from '../requests/wire-error.ts'
 export const unregisterController = handler(UnregisterController, {
   versions: [0, 0],
   isForController: true,
-  notes: 'Takes the vote from the node, as RemoveRaftVoter does. UnregisterBroker forgets the node.',
+  notes:
+    'Removes the node from the voters, like RemoveRaftVoter. Use UnregisterBroker to remove its ' +
+    'registration.',
   async handle({ controllerId: id }, { broker }) {
     const { controllerId, metadata, metadataReplicas, assignments } = broker.cluster
     return outcomeOf(broker, async () => {

@@ -17,7 +17,8 @@ const TRANSACTIONS_MAX = 100
 export function registerAbortedTails(metrics: Metrics, partitions: Iterable<Partition>): void {
   metrics.gauge(
     'loggerhead_partition_aborted_tail_offsets',
-    'Offsets at the end of a partition that aborted transactions span. Only if there are some.',
+    'Offsets at the end of a partition that are covered by aborted transactions. Absent if there are ' +
+      'none.',
     () => {
       const led = [...partitions].filter(({ log, replica }) => !log.aborted.isEmpty && replica.isServing)
       return partitionSamples(led, abortedTailOf).filter(({ value }) => value > 0)

@@ -6,11 +6,13 @@ import { NO_DENIALS } from '../../security/authorizer.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 
 export function registerAccessMetrics(metrics: Metrics, { authorizer, cluster }: BrokerContext): void {
-  metrics.counter(
-    'loggerhead_access_denied_total',
-    'How often access rules refused what a client wanted to do, by type of resource.',
-    () => samplesBy('resource', authorizer?.refusals ?? NO_DENIALS),
+  metrics.counter('loggerhead_access_denied_total', 'Operations denied by ACLs, by resource type.', () =>
+    samplesBy('resource', authorizer?.refusals ?? NO_DENIALS),
   )
-  metrics.gauge('loggerhead_access_rules', 'Access rules of the cluster.', () => cluster.metadata.acls.count)
-  metrics.gauge('loggerhead_access_rules_max', 'Maximum number of access rules.', () => ACLS_MAX)
+  metrics.gauge(
+    'loggerhead_access_rules',
+    'Number of ACLs in the cluster.',
+    () => cluster.metadata.acls.count,
+  )
+  metrics.gauge('loggerhead_access_rules_max', 'Maximum number of ACLs.', () => ACLS_MAX)
 }

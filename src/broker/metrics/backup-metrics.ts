@@ -33,12 +33,13 @@ export function registerBackupMetrics(
     ms === undefined ? [] : [{ labels: {}, value: Math.max(0, Math.floor(ms / 1_000)) }]
   metrics.gauge(
     'loggerhead_backup_last_success_timestamp_seconds',
-    'When the newest good backup of this broker began. Absent if there is none.',
+    "Start time of this broker's latest successful backup. Absent if there is none.",
     () => seconds(status.succeededAtMs),
   )
   metrics.gauge(
     'loggerhead_backup_age_seconds',
-    'Age of the newest good backup of this broker. If backups are scheduled but none has succeeded, the time for which they have been expected.',
+    "Age of this broker's latest successful backup. If backups are scheduled but none has succeeded, " +
+      'the time since they were first expected.',
     () => {
       const sinceMs = status.succeededAtMs ?? status.scheduledAtMs ?? (isListed ? startedAtMs : undefined)
       return seconds(sinceMs === undefined ? undefined : clock.wall() - sinceMs)

@@ -82,7 +82,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetr
   registerCertificateMetrics(metrics, context.certificates)
   metrics.counter(
     'loggerhead_logins_total',
-    'Logins of clients, by outcome. An expired one took longer than 10 seconds.',
+    'Client authentication attempts, by outcome. An attempt expires after 10 seconds.',
     () => samplesBy('outcome', Object.entries(parts.logins.counters)),
   )
   registerRequests(metrics, parts)
@@ -103,7 +103,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetr
   registerTelemetryMetrics(metrics, context.telemetry)
   metrics.gauge(
     'loggerhead_metrics_left_out',
-    'Series of a metric that the last scrape left out, because there were too many.',
+    'Series of a metric that were omitted from the last scrape because there were too many.',
     () => samplesBy('metric', metrics.leftOut),
   )
   registerRemoteMetrics(metrics, context)
@@ -120,18 +120,18 @@ function addressOf(config: Config, server: SocketServer): string {
 function registerConnections(metrics: Metrics, { context, server, limiter }: BrokerMetricSources): void {
   const { byListener } = context.certificates
   const { counters } = server
-  metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
+  metrics.gauge('loggerhead_connections', 'Open Kafka client connections.', () => server.connectionCount)
   metrics.gauge('loggerhead_kv_connections', 'Open connections to the key-value store.', () =>
     limiter.connectionsTo('kv'),
   )
   metrics.gauge(
     'loggerhead_connections_waiting',
-    'New connections to any port that wait for a limit on their address.',
+    'New connections, on any port, that are waiting because of a per-address limit.',
     () => limiter.waitingCount,
   )
   metrics.gauge(
     'loggerhead_connections_max',
-    'The limit on connections of Kafka clients.',
+    'Maximum number of Kafka client connections.',
     () => limiter.connectionsMax,
   )
   metrics.counter(
@@ -144,10 +144,8 @@ function registerConnections(metrics: Metrics, { context, server, limiter }: Bro
     'Connections refused because of a limit or quota.',
     () => counters.refused,
   )
-  metrics.counter(
-    'loggerhead_tls_failures_total',
-    'Clients that could not connect with TLS, by listener.',
-    () => Array.from(byListener, ([listener, tls]) => ({ labels: { listener }, value: tls.failures })),
+  metrics.counter('loggerhead_tls_failures_total', 'Failed TLS connections from clients, by listener.', () =>
+    Array.from(byListener, ([listener, tls]) => ({ labels: { listener }, value: tls.failures })),
   )
   metrics.counter(
     'loggerhead_connections_closed_total',
@@ -169,7 +167,7 @@ function registerRequests(metrics: Metrics, { context, server, dispatcher }: Bro
   )
   metrics.histogram(
     'loggerhead_request_seconds',
-    'Time from the arrival of a request to its response, by API. Includes the waiting time of long polls.',
+    'Request latency, by API. Includes the time that long polls spend waiting.',
     () => used().map(({ api, seconds }) => ({ labels: { api }, histogram: seconds })),
   )
   const { memory } = server
@@ -181,7 +179,7 @@ function registerRequests(metrics: Metrics, { context, server, dispatcher }: Bro
   )
   metrics.counter(
     'loggerhead_request_memory_exhausted_total',
-    'How often requests filled their memory, so that connections were not read.',
+    'Times that request memory was exhausted, which pauses reading from connections.',
     () => memory.timesExhausted,
   )
   metrics.gauge(
@@ -191,7 +189,7 @@ function registerRequests(metrics: Metrics, { context, server, dispatcher }: Bro
   )
   metrics.gauge(
     'loggerhead_connections_paused',
-    'Connections that are not read because a limit is reached.',
+    'Connections from which reading is paused because a limit was reached.',
     () => server.pausedCount,
   )
   metrics.gauge('loggerhead_fetch_sessions', 'Incremental fetch sessions.', () => fetchSessions.count)
@@ -207,7 +205,7 @@ function registerThrottling(metrics: Metrics, { server, context: { throttle } }:
     Object.entries(throttle.counters).map(([kind, one]) => ({ labels: { kind }, value: read(one) }))
   metrics.counter(
     'loggerhead_throttled_total',
-    'How often clients were throttled, by kind of quota.',
+    'Times that clients were throttled, by kind of quota.',
     ofEach(({ times }) => times),
   )
   metrics.counter(
@@ -217,17 +215,17 @@ function registerThrottling(metrics: Metrics, { server, context: { throttle } }:
   )
   metrics.gauge(
     'loggerhead_connections_muted',
-    'Connections that are not read because their client is throttled.',
+    'Connections from which reading is paused because the client is throttled.',
     () => server.mutedCount,
   )
   metrics.gauge(
     'loggerhead_quota_accounts',
-    'Clients whose usage is counted for quotas of any kind.',
+    'Clients whose usage is tracked for any kind of quota.',
     () => throttle.accountCount,
   )
   metrics.gauge(
     'loggerhead_quota_accounts_max',
-    'The most clients whose usage is counted for one kind of quota.',
+    'Maximum number of clients tracked per kind of quota.',
     () => TRACKED_CLIENTS_MAX,
   )
 }
@@ -248,7 +246,7 @@ function registerMemory(metrics: Metrics, { context, pool, cache }: BrokerMetric
   )
   metrics.counter(
     'loggerhead_buffers_total',
-    'Buffers handed out by the pool: new ones, and ones that were reused.',
+    'Buffers handed out by the pool, by whether they were newly allocated or reused.',
     () => [
       { labels: { from: 'new' }, value: pool.counters.made },
       { labels: { from: 'pool' }, value: pool.counters.reused },
@@ -259,13 +257,13 @@ function registerMemory(metrics: Metrics, { context, pool, cache }: BrokerMetric
 function registerLogs(metrics: Metrics, { context, producers }: BrokerMetricSources): void {
   const { config, cluster, groups } = context
   const { metadata, partitions } = cluster
-  metrics.gauge('loggerhead_topics', 'Topics.', () => metadata.topicCount)
+  metrics.gauge('loggerhead_topics', 'Number of topics.', () => metadata.topicCount)
   metrics.gauge(
     'loggerhead_topics_max',
-    'The most topics that the cluster may have; see loggerhead.topics.max.',
+    'Maximum number of topics in the cluster; see loggerhead.topics.max.',
     () => topicsMaxOf(config.value('loggerhead.topics.max'), metadata),
   )
-  metrics.gauge('loggerhead_partitions', 'Partitions of which this broker has a replica.', () =>
+  metrics.gauge('loggerhead_partitions', 'Partitions that have a replica on this broker.', () =>
     partitionsOn(cluster.nodeId, metadata),
   )
   metrics.gauge('loggerhead_partitions_max', 'The setting loggerhead.partitions.max.', () =>
@@ -284,7 +282,7 @@ function registerLogs(metrics: Metrics, { context, producers }: BrokerMetricSour
   )
   metrics.gauge(
     'loggerhead_logs_damaged',
-    'Logs that are offline because of damage, or have damaged segments that are not repaired yet.',
+    'Logs that are offline because of corruption, or that contain corrupt segments awaiting repair.',
     () => {
       let damaged = 0
       for (const { log } of [...partitions, cluster.metadataLog.replica])
@@ -304,13 +302,13 @@ function registerLogs(metrics: Metrics, { context, producers }: BrokerMetricSour
   )
   metrics.gauge(
     'loggerhead_producer_ids',
-    'Producers remembered to detect duplicates, in all partitions.',
+    'Producers tracked for duplicate detection, across all partitions.',
     () => producers.count,
   )
   metrics.gauge('loggerhead_producer_ids_max', 'The setting loggerhead.producers.max.', () => producers.max)
   metrics.counter(
     'loggerhead_producer_ids_forgotten_total',
-    'Producers forgotten before their expiration, because there were too many.',
+    'Producers evicted before they expired, because the limit was reached.',
     () => producers.forgottenCount,
   )
 }
@@ -318,7 +316,8 @@ function registerLogs(metrics: Metrics, { context, producers }: BrokerMetricSour
 function registerKeys(metrics: Metrics, keys: TopicKeyCounter): void {
   metrics.gauge(
     'loggerhead_topic_keys',
-    'Estimated number of different keys in the partitions that this broker leads. Missing until all are counted.',
+    'Estimated number of distinct keys in the partitions that this broker leads. Absent until all have ' +
+      'been counted.',
     () => {
       keys.refresh()
       return Array.from(keys.estimates(), ({ topic, keys: value }) => ({ labels: { topic }, value }))
@@ -341,7 +340,7 @@ function registerDirectories(metrics: Metrics, { directories }: BrokerContext): 
   )
   metrics.gauge(
     'loggerhead_open_files_max',
-    'The most segment files that are kept open.',
+    'Maximum number of segment files that are kept open.',
     ofEach(({ environment }) => environment.handles.max),
   )
   metrics.gauge(
@@ -361,7 +360,7 @@ function registerDirectories(metrics: Metrics, { directories }: BrokerContext): 
   )
   metrics.counter(
     'loggerhead_journal_synced_seconds_total',
-    'Time that the synced writes to the journal took.',
+    'Total time spent on synced writes to the journal.',
     ofEach(({ journal }) => journal.syncSeconds.sum),
   )
   metrics.counter(

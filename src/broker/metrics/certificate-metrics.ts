@@ -11,7 +11,7 @@ export function registerCertificateMetrics(
   const timeOf = (labels: Record<string, string>, ms?: number) => (ms ? { labels, value: ms / 1_000 } : [])
   metrics.gauge(
     'loggerhead_tls_certificate_end_seconds',
-    'Time at which the certificate of a listener or port ends, in seconds since 1970, with its source.',
+    'Expiry time of the certificate of a listener or port, as a Unix timestamp, labelled with its source.',
     () =>
       certificates.all.flatMap(({ listener, status, endsAt }) =>
         timeOf({ listener, source: status.source }, endsAt),
@@ -26,7 +26,8 @@ export function registerCertificateMetrics(
     )
   metrics.gauge(
     'loggerhead_tls_file_expiry_timestamp_seconds',
-    'Time at which a certificate in the key store or trust store of a listener or port expires, in seconds since 1970.',
+    'Expiry time of a certificate in the key store or trust store of a listener or port, as a Unix ' +
+      'timestamp.',
     ofFiles(({ endsAt }) => endsAt),
   )
   metrics.gauge(
@@ -36,12 +37,12 @@ export function registerCertificateMetrics(
   )
   metrics.gauge(
     'loggerhead_tls_certificate_renewal_timestamp_seconds',
-    'Time at which a certificate renews itself, in seconds since 1970, by source.',
+    'Scheduled renewal time of an automatic certificate, as a Unix timestamp, by source.',
     () => managed().flatMap(({ source, renewAt }) => timeOf({ source }, renewAt)),
   )
   metrics.gauge(
     'loggerhead_tls_certificate_problem',
-    '1 if a certificate that renews itself is missing, overdue, or incomplete because it lacks a name.',
+    '1 if an automatic certificate is missing, overdue for renewal, or lacks a required name.',
     () =>
       managed().flatMap(({ source, chain, isOverdue: overdue, leftOut }) =>
         Object.entries({ missing: !chain, overdue, incomplete: Object.keys(leftOut).length > 0 }).map(
@@ -51,7 +52,7 @@ export function registerCertificateMetrics(
   )
   metrics.counter(
     'loggerhead_acme_failed_orders_total',
-    'Failed orders of a certificate in the life of the cluster. All brokers report the same number.',
+    'Failed ACME certificate orders over the lifetime of the cluster. All brokers report the same number.',
     () => certificates.renewer?.acme?.record.failures ?? 0,
   )
 }

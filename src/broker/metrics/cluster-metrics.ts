@@ -34,12 +34,12 @@ function registerBalancer(metrics: Metrics, { cluster }: ClusterMetricSources): 
   if (!balancer) return
   metrics.counter(
     'loggerhead_balancer_moves_total',
-    'Moves of partitions that this broker has begun by itself, as the controller.',
+    'Partition moves that this broker has started automatically while it was the controller.',
     () => balancer.counters.moves,
   )
   metrics.gauge(
     'loggerhead_balancer_waiting_moves',
-    'Moves that the balancer has planned, but not begun yet. 0 unless this broker is the controller.',
+    'Moves that the balancer has planned but not yet started. 0 unless this broker is the controller.',
     () => balancer.waitingCount,
   )
 }
@@ -56,8 +56,8 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterMet
     () => Number(cluster.isController),
   )
   const activeCount = () => (quorum ? cluster.nodes.length : 1)
-  gauge('activebrokercount', 'Brokers that can be reached.', activeCount)
-  gauge('fencedbrokercount', 'Brokers that are registered, but cannot be reached.', () =>
+  gauge('activebrokercount', 'Reachable brokers.', activeCount)
+  gauge('fencedbrokercount', 'Brokers that are registered but unreachable.', () =>
     quorum ? metadata.brokers.size - activeCount() : 0,
   )
   gauge('globaltopiccount', 'Topics in the cluster.', () => metadata.topicCount)
@@ -74,12 +74,13 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterMet
   )
   metrics.counter(
     'kafka_controller_controllerstats_leaderelectionrateandtimems_count',
-    'Elections that this broker has won, of all partitions and of the metadata.',
+    'Leader elections that this broker has won, for partitions and for the metadata quorum.',
     () => quorum?.replicas.counters.elections ?? 0,
   )
   metrics.counter(
     'kafka_controller_controllerstats_uncleanleaderelections_total',
-    'Partitions that went on without a majority, because an operator asked for it. They may lack acknowledged records.',
+    'Unclean elections, in which an operator forced a partition to continue without a majority. ' +
+      'Acknowledged records may have been lost.',
     () => cluster.assignments.recoveredCount,
   )
 }
@@ -91,7 +92,8 @@ function registerRaft(metrics: Metrics, { cluster, clock }: ClusterMetricSources
     metrics.gauge(`kafka_server_raftmetrics_${name}`, help, read)
   metrics.gauge(
     'kafka_server_raftmetrics_current_state',
-    'Role of this node in the metadata quorum: leader, follower, or unattached when it knows no leader. The value is always 1.',
+    'Role of this node in the metadata quorum: leader, follower, or unattached if no leader is known. ' +
+      'The value is always 1.',
     () => [{ labels: { current_state: roleOf(cluster) }, value: 1 }],
   )
   gauge(
@@ -113,23 +115,23 @@ function registerRaft(metrics: Metrics, { cluster, clock }: ClusterMetricSources
   gauge('log_end_offset', 'Offset of the next metadata record.', () => metadataLog.endOffset)
   gauge(
     'append_records_rate',
-    'Metadata records that this node has appended as the leader, per second since the previous scrape.',
+    'Metadata records appended per second by this node as leader, since the previous scrape.',
     scrapeRate(clock, () => counters.records),
   )
   const fetchedPerSecond = scrapeRate(clock, () => metadataLog.endOffset - counters.records)
   gauge(
     'fetch_records_rate',
-    'Metadata records that this node has received from the leader, per second since the previous scrape.',
+    'Metadata records received per second from the leader, since the previous scrape.',
     () => Math.max(0, fetchedPerSecond()),
   )
   gauge(
     'commit_latency_avg',
-    'Average time until the metadata records of this node were committed, in milliseconds.',
+    "Average commit latency of this node's metadata records, in milliseconds.",
     () => (counters.commits === 0 ? 0 : counters.commitMs / counters.commits),
   )
   gauge(
     'commit_latency_max',
-    'Longest time until metadata records of this node were committed, in milliseconds.',
+    "Maximum commit latency of this node's metadata records, in milliseconds.",
     () => counters.commitMsMax,
   )
 }

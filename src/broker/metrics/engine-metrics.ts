@@ -12,33 +12,37 @@ export function registerEngineMetrics(metrics: Metrics, engines: StateEngines): 
     Array.from(engines.stats(), ({ root, stats }) => ({ labels: { directory: root }, value: stats[field] }))
   metrics.gauge(
     'loggerhead_engine_memory_bytes',
-    'Memory of the caches and buffers of the engine that holds groups and offsets.',
+    'Memory used by the caches and buffers of the storage engine for groups and offsets.',
     ofEach('memoryBytes'),
   )
-  metrics.gauge('loggerhead_engine_disk_bytes', 'Size of the files of that engine.', ofEach('diskBytes'))
+  metrics.gauge(
+    'loggerhead_engine_disk_bytes',
+    'Size on disk of the storage engine for groups and offsets.',
+    ofEach('diskBytes'),
+  )
   metrics.counter(
     'loggerhead_engine_data_bytes_total',
-    'Bytes of keys and values written to that engine.',
+    'Bytes of keys and values written to the offsets engine.',
     ofEach('writtenBytes'),
   )
   metrics.counter(
     'loggerhead_engine_disk_written_bytes_total',
-    'Bytes written to the files of that engine.',
+    'Bytes that the offsets engine has written to disk.',
     ofEach('diskWrittenBytes'),
   )
   metrics.counter(
     'loggerhead_engine_reads_total',
-    'Lookups in that engine, and entries returned by scans.',
+    'Lookups in the offsets engine, plus entries returned by scans.',
     ofEach('reads'),
   )
   metrics.counter(
     'loggerhead_engine_disk_reads_total',
-    'Reads from the files of that engine.',
+    'Disk reads by the offsets engine.',
     ofEach('diskReads'),
   )
   metrics.counter(
     'loggerhead_engine_cache_total',
-    'Blocks or pages looked up in the cache of that engine, by result.',
+    "Block or page lookups in the offsets engine's cache, by result.",
     () =>
       Array.from(engines.stats(), ({ root: directory, stats }) => [
         { labels: { directory, result: 'hit' }, value: stats.cacheHits },
@@ -47,12 +51,12 @@ export function registerEngineMetrics(metrics: Metrics, engines: StateEngines): 
   )
   metrics.counter(
     'loggerhead_engine_cache_evictions_total',
-    'Blocks or pages evicted from the cache of that engine.',
+    "Blocks or pages evicted from the offsets engine's cache.",
     ofEach('cacheEvictions'),
   )
   metrics.counter(
     'loggerhead_engine_write_backs_total',
-    'Changed pages written back to disk by that engine. Always 0 for the LSM tree.',
+    'Dirty pages written back to disk by the offsets engine. Always 0 for the LSM tree.',
     ofEach('writeBacks'),
   )
 }

@@ -30,7 +30,7 @@ export interface ExporterMetricSources extends ShareProgressParts, Pick<BrokerCo
 
 export function registerExporterMetrics(metrics: Metrics, parts: ExporterMetricSources): void {
   const { cluster, address } = parts
-  metrics.gauge('kafka_brokers', 'Brokers in the cluster that can be reached.', () => {
+  metrics.gauge('kafka_brokers', 'Reachable brokers in the cluster.', () => {
     if (!speaksForCluster(cluster)) return []
     return cluster.quorum ? cluster.nodes.length : 1
   })
@@ -50,7 +50,7 @@ export function registerExporterMetrics(metrics: Metrics, parts: ExporterMetricS
 
 function registerTopics(metrics: Metrics, { cluster, states }: ExporterMetricSources): void {
   const { metadata, partitions, nodeId } = cluster
-  metrics.gauge('kafka_topic_partitions', 'Partitions of a topic.', () => {
+  metrics.gauge('kafka_topic_partitions', 'Number of partitions of a topic.', () => {
     if (!speaksForCluster(cluster)) return []
     return Array.from(metadata.topics, ({ name, partitions }) => ({
       labels: { topic: name },
@@ -69,9 +69,9 @@ function registerTopics(metrics: Metrics, { cluster, states }: ExporterMetricSou
     'The high watermark: the offset after the last record that consumers can read.',
     one => one.highWatermark,
   )
-  gauge('oldest_offset', 'The first offset that is available.', one => one.logStartOffset)
-  gauge('replicas', 'Replicas of a partition.', ({ replica }) => replica.voters.members.length)
-  gauge('in_sync_replica', 'Replicas of a partition that are in sync.', one => states.inSyncOf(one))
+  gauge('oldest_offset', 'The oldest available offset.', one => one.logStartOffset)
+  gauge('replicas', 'Number of replicas of a partition.', ({ replica }) => replica.voters.members.length)
+  gauge('in_sync_replica', 'Number of in-sync replicas of a partition.', one => states.inSyncOf(one))
   gauge('leader', 'Node id of the leader of a partition; -1 when there is none.', one =>
     states.isLedHere(one) ? nodeId : -1,
   )
@@ -110,10 +110,10 @@ function registerGroups(metrics: Metrics, parts: ExporterMetricSources): void {
   metrics.beforeReading(async () => {
     samples = await gatherGroups(parts, await progress.read())
   })
-  metrics.gauge('kafka_consumergroup_members', 'Members of a group.', () => samples.members)
+  metrics.gauge('kafka_consumergroup_members', 'Number of members in a group.', () => samples.members)
   metrics.gauge(
     'loggerhead_group_generation',
-    'Generation of a classic group, or epoch of any other. It grows with each rebalance.',
+    'Generation of a classic group, or epoch of any other group. It increases with each rebalance.',
     () => samples.generations,
   )
   metrics.gauge(
@@ -128,13 +128,13 @@ function registerGroups(metrics: Metrics, parts: ExporterMetricSources): void {
   )
   metrics.gauge(
     'kafka_consumergroup_lag',
-    'Offsets between the committed one, or the start if there is none, and the end of the partition. ' +
-      'For a share group, the unfinished ones.',
+    'Consumer lag: offsets from the committed offset (or the log start, if there is none) to the end ' +
+      'of the partition. For a share group, the unfinished offsets.',
     () => samples.lags,
   )
   metrics.gauge(
     'kafka_consumergroup_lag_sum',
-    'Sum of the lags of a group in all partitions of a topic.',
+    'Total lag of a group across the partitions of a topic.',
     () => samples.lagSums,
   )
   metrics.gauge(

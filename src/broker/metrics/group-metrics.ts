@@ -24,10 +24,12 @@ export function registerGroupMetrics(
   metrics: Metrics,
   { groups, rebalances }: { groups: GroupCoordinator; rebalances: RebalanceTimes },
 ): void {
-  metrics.gauge('loggerhead_groups_by_state', 'Groups of each type in each state.', () => countGroups(groups))
+  metrics.gauge('loggerhead_groups_by_state', 'Number of groups, by type and state.', () =>
+    countGroups(groups),
+  )
   metrics.histogram(
     'loggerhead_group_rebalance_seconds',
-    'Time from a change in a group until it is stable again.',
+    'Rebalance duration: the time from a change in a group until it is stable again.',
     () => Object.entries(rebalances.byType).map(([type, histogram]) => ({ labels: { type }, histogram })),
   )
 }

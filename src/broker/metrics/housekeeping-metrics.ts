@@ -13,17 +13,18 @@ export function registerHousekeepingMetrics(metrics: Metrics, { space, ...worker
   )
   metrics.gauge(
     'loggerhead_disk_reserve_bytes',
-    'Free space below which producers are refused.',
+    'Free space below which produce requests are rejected.',
     ofEach('reserveBytes'),
   )
   metrics.gauge(
     'loggerhead_disk_alert',
-    '1 while more of the disk is used than loggerhead.disk.alert.ratio allows, and less than loggerhead.disk.alert.bytes is free.',
+    '1 while disk usage exceeds loggerhead.disk.alert.ratio and less than loggerhead.disk.alert.bytes ' +
+      'is free.',
     ofEach('isAlerting'),
   )
   metrics.gauge(
     'loggerhead_disk_refusing',
-    '1 while producers are refused for lack of disk space.',
+    '1 while produce requests are rejected for lack of disk space.',
     ofEach('isRefusing'),
   )
   registerWorkers(metrics, workers)
@@ -34,7 +35,7 @@ function registerRepairs(metrics: Metrics, { scrubber, repairs }: Omit<Housekeep
   metrics.counter('loggerhead_scrub_bytes_total', 'Bytes that the scrubber has read.', () => scrubber.bytes)
   metrics.gauge(
     'loggerhead_scrub_completed_timestamp_seconds',
-    'When the scrubber last ended a pass over a log directory; 0 before the first one.',
+    'When the scrubber last completed a pass over a log directory, or 0 before the first pass.',
     () =>
       Array.from(scrubber.progress, ([{ root }, { completedAt = 0 }]) => ({
         labels: { directory: root },
@@ -43,7 +44,7 @@ function registerRepairs(metrics: Metrics, { scrubber, repairs }: Omit<Housekeep
   )
   metrics.counter(
     'loggerhead_patched_batches_total',
-    'Damaged batches that were restored from other replicas.',
+    'Corrupt batches that were repaired from other replicas.',
     () => repairs.patchedBatches,
   )
 }
@@ -59,14 +60,10 @@ function registerWorkers(metrics: Metrics, { retention, cleaner }: Omit<Housekee
     'Bytes deleted by retention.',
     () => retention.counters.bytes,
   )
-  metrics.counter(
-    'loggerhead_compaction_rounds_total',
-    'Compactions of a log.',
-    () => cleaner.counters.rounds,
-  )
+  metrics.counter('loggerhead_compaction_rounds_total', 'Log compaction runs.', () => cleaner.counters.rounds)
   metrics.counter(
     'loggerhead_compaction_bytes_total',
-    'Bytes that compaction read, and bytes that were left afterwards.',
+    'Bytes read by compaction, and bytes retained afterwards.',
     () => [
       { labels: { what: 'read' }, value: cleaner.counters.bytesBefore },
       { labels: { what: 'left' }, value: cleaner.counters.bytesAfter },

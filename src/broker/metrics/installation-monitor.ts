@@ -33,12 +33,12 @@ export class InstallationMonitor {
   }
 
   registerMetrics(metrics: Metrics): void {
-    metrics.gauge('loggerhead_build_info', 'Version of Loggerhead that runs. The value is always 1.', () => [
+    metrics.gauge('loggerhead_build_info', 'Running version of Loggerhead. The value is always 1.', () => [
       { labels: { version: LOGGERHEAD_VERSION }, value: 1 },
     ])
     metrics.gauge(
       'loggerhead_restart_required',
-      '1 if the installed files of Loggerhead have changed since the start, and otherwise 0.',
+      "1 if Loggerhead's installed files have changed since startup, otherwise 0.",
       () => Number(this.problem !== undefined),
     )
   }

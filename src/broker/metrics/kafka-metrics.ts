@@ -58,26 +58,26 @@ function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: Kafk
   const count = (name: string, help: string, isCounted: (partition: Partition) => boolean) =>
     metrics.gauge(`kafka_server_replicamanager_${name}`, help, () => [...partitions].filter(isCounted).length)
   count('leadercount', 'Partitions that this broker leads.', one => states.isLedHere(one))
-  count('partitioncount', 'Partitions that this broker holds.', () => true)
+  count('partitioncount', 'Partitions that have a replica on this broker.', () => true)
   count('offlinereplicacount', 'Partitions that are offline.', isOffline)
   count(
     'underreplicatedpartitions',
-    'Partitions that this broker leads with replicas that are not in sync.',
+    'Under-replicated partitions that this broker leads: some of their replicas are out of sync.',
     one => states.isUnderReplicated(one),
   )
   count(
     'underminisrpartitioncount',
-    'Partitions that this broker leads with fewer replicas in sync than min.insync.replicas.',
+    'Partitions led by this broker that have fewer in-sync replicas than min.insync.replicas.',
     one => isBelowMin(states.spareOf(one)),
   )
   count(
     'atminisrpartitioncount',
-    'Partitions that this broker leads with exactly min.insync.replicas replicas in sync.',
+    'Partitions led by this broker that have exactly min.insync.replicas in-sync replicas.',
     one => states.spareOf(one) === 0,
   )
   metrics.gauge(
     'kafka_server_replicamanager_reassigningpartitions',
-    'Partitions that this broker leads, and that are moving to other brokers.',
+    'Partitions led by this broker that are being reassigned to other brokers.',
     () => cluster.assignments.movingCount,
   )
 }
@@ -85,17 +85,18 @@ function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: Kafk
 function registerReplication(metrics: Metrics, { cluster, states }: KafkaMetricSources): void {
   metrics.counter(
     'kafka_server_replicamanager_isrshrinks_total',
-    'How often a partition that this broker leads had fewer replicas in sync than before.',
+    'Times that the in-sync replica set shrank for a partition led by this broker.',
     () => cluster.quorum?.replicas.counters.shrinks ?? 0,
   )
   metrics.counter(
     'kafka_server_replicamanager_isrexpands_total',
-    'How often a partition that this broker leads had more replicas in sync than before.',
+    'Times that the in-sync replica set expanded for a partition led by this broker.',
     () => cluster.quorum?.replicas.counters.expansions ?? 0,
   )
   metrics.gauge(
     'kafka_server_replicafetchermanager_maxlag',
-    'Most records that a follower lacks, of all followers that can be reached. The leader reports it, and not the follower as in Kafka.',
+    'Maximum lag of any reachable follower, in records. Reported by the leader, whereas in Kafka the ' +
+      'follower reports it.',
     () => {
       let lag = 0
       for (const partition of cluster.partitions) lag = Math.max(lag, states.lagOf(partition))
@@ -125,12 +126,12 @@ function registerPartitions(metrics: Metrics, { cluster, states }: KafkaMetricSo
     metrics.gauge(name, help, () => partitionSamples(partitions, read))
   gauge(
     'kafka_cluster_partition_replicascount',
-    'Replicas of a partition. 0 unless this broker leads it.',
+    'Number of replicas of a partition, or 0 if this broker is not its leader.',
     one => states.replicasOf(one),
   )
   gauge(
     'kafka_cluster_partition_insyncreplicascount',
-    'Replicas of a partition that are in sync. 0 unless this broker leads it.',
+    'Number of in-sync replicas of a partition, or 0 if this broker is not its leader.',
     one => states.inSyncOf(one),
   )
   gauge(
@@ -140,12 +141,12 @@ function registerPartitions(metrics: Metrics, { cluster, states }: KafkaMetricSo
   )
   gauge(
     'kafka_cluster_partition_underminisr',
-    '1 when this broker leads a partition and fewer replicas are in sync than min.insync.replicas.',
+    '1 when this broker leads a partition that has fewer in-sync replicas than min.insync.replicas.',
     one => Number(isBelowMin(states.spareOf(one))),
   )
   gauge(
     'kafka_cluster_partition_atminisr',
-    '1 when this broker leads a partition and exactly min.insync.replicas replicas are in sync.',
+    '1 when this broker leads a partition that has exactly min.insync.replicas in-sync replicas.',
     one => Number(states.spareOf(one) === 0),
   )
   gauge(
@@ -156,7 +157,11 @@ function registerPartitions(metrics: Metrics, { cluster, states }: KafkaMetricSo
   gauge('kafka_log_log_size', 'Size of the log of a partition, in bytes.', one => one.log.sizeBytes)
   gauge('kafka_log_log_logstartoffset', 'First offset of a partition.', one => one.logStartOffset)
   gauge('kafka_log_log_logendoffset', 'Offset of the next record of a partition.', one => one.log.endOffset)
-  gauge('kafka_log_log_numlogsegments', 'Segments of the log of a partition.', one => one.log.segments.length)
+  gauge(
+    'kafka_log_log_numlogsegments',
+    'Number of log segments of a partition.',
+    one => one.log.segments.length,
+  )
 }
 
 const QUANTILES = [0.5, 0.75, 0.95, 0.98, 0.99, 0.999]
@@ -167,12 +172,12 @@ function registerRequests(metrics: Metrics, { dispatcher, server }: KafkaMetricS
   )
   metrics.counter(
     'kafka_network_requestmetrics_totaltimems_count',
-    'Requests whose time was measured, by API.',
+    'Requests whose latency was measured, by API.',
     () => requestSamples(dispatcher, ({ seconds }, labels) => [{ labels, value: seconds.count }]),
   )
   metrics.gauge(
     'kafka_network_requestmetrics_totaltimems',
-    'Time from the arrival of a request to its response since the start, in milliseconds. Estimated from loggerhead_request_seconds.',
+    'Request latency since startup, in milliseconds, estimated from loggerhead_request_seconds.',
     () =>
       requestSamples(dispatcher, ({ seconds }, labels) =>
         QUANTILES.map(quantile => ({

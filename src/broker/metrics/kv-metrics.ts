@@ -14,41 +14,46 @@ export function registerKvMetrics(metrics: Metrics, stats: () => KvStats | undef
   gauge('revision', 'Newest revision of the key-value store on this broker.', 'revision')
   gauge(
     'compacted_revision',
-    'Revision before which the key-value store has forgotten its history.',
+    'Revision before which the history of the key-value store has been compacted.',
     'compactedRevision',
   )
-  gauge('committed_offset', 'End of the committed part of the log of the key-value store.', 'committedOffset')
-  gauge('applied_offset', 'End of the part of this log that is applied.', 'appliedOffset')
+  gauge('committed_offset', "Committed offset of the key-value store's log.", 'committedOffset')
+  gauge('applied_offset', "Applied offset of the key-value store's log.", 'appliedOffset')
   gauge('disk_bytes', 'Size of the files of the key-value store on this broker.', 'diskBytes')
   gauge(
     'bytes',
-    'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
+    "Size counted against the quota: that of the store's files or, near the quota, that of all keys " +
+      'and values.',
     'bytes',
   )
   gauge('quota_bytes', 'The setting loggerhead.kv.quota.bytes.', 'quotaBytes')
-  gauge('out_of_space', '1 while the alarm NOSPACE stops writes to the key-value store.', 'isOutOfSpace')
+  gauge('out_of_space', '1 while the NOSPACE alarm blocks writes to the key-value store.', 'isOutOfSpace')
   gauge('leases', 'Leases in the key-value store.', 'leases')
   gauge('leases_max', 'The setting loggerhead.kv.leases.max.', 'leasesMax')
-  gauge('requests', 'Requests to the key-value store that are not answered yet.', 'requests')
+  gauge('requests', 'Pending requests to the key-value store.', 'requests')
   gauge('requests_max', 'The setting loggerhead.kv.requests.max.', 'requestsMax')
-  gauge('proposals_pending', 'Writes to the key-value store that are not applied yet.', 'proposalsPending')
+  gauge(
+    'proposals_pending',
+    'Writes to the key-value store that have not been applied yet.',
+    'proposalsPending',
+  )
   metrics.counter(
     'loggerhead_kv_proposals_failed_total',
-    'Writes to the key-value store that were not confirmed in time, or had no leader.',
+    'Writes to the key-value store that timed out or found no leader.',
     read('proposalsFailed'),
   )
-  gauge('watchers', 'Watches of the key-value store on this broker.', 'watchers')
+  gauge('watchers', 'Key-value watches on this broker.', 'watchers')
   gauge('watchers_max', 'The setting loggerhead.kv.watchers.max.', 'watchersMax')
-  gauge('slow_watchers', 'Watches that are behind, and read older changes.', 'slowWatchers')
-  gauge('pending_events', 'Changes that wait for their watchers.', 'pendingEvents')
+  gauge('slow_watchers', 'Watches that have fallen behind and are reading older changes.', 'slowWatchers')
+  gauge('pending_events', 'Changes waiting to be delivered to watchers.', 'pendingEvents')
   gauge(
     'pending_event_bytes',
-    'Memory for the changes that watchers have not taken yet.',
+    'Memory used by changes waiting to be delivered to watchers.',
     'pendingEventBytes',
   )
   gauge(
     'pending_event_bytes_max',
-    'The most memory for changes that watchers have not taken yet.',
+    'Memory limit for changes waiting to be delivered to watchers.',
     'pendingEventBytesMax',
   )
   registerRegions(metrics, () => stats()?.regions)
@@ -59,7 +64,7 @@ function registerRegions(metrics: Metrics, stats: () => KvStats['regions'] | und
     metrics.gauge(`loggerhead_kv_${name}`, help, () => stats()?.[field] ?? [])
   gauge('regions', 'Regions of the key-value store. It is 1 until the first split.', 'regions')
   gauge('regions_leading', 'Regions that this broker leads.', 'leading')
-  gauge('region_locks', 'Locks of transactions in the regions that this broker leads.', 'locks')
+  gauge('region_locks', 'Transaction locks in the regions that this broker leads.', 'locks')
   metrics.gauge(
     'loggerhead_kv_region_oldest_lock_seconds',
     'Age of the oldest lock in the regions that this broker leads.',
@@ -70,7 +75,8 @@ function registerRegions(metrics: Metrics, stats: () => KvStats['regions'] | und
   )
   gauge(
     'region_resolved_lag',
-    'Most revisions by which a lock holds back the reads and watches of a region that this broker leads.',
+    'Maximum number of revisions by which a lock delays reads and watches in a region that this broker ' +
+      'leads.',
     'resolvedLag',
   )
   const countsBy = (label: string, name: 'migrations' | 'retries') => () =>
@@ -82,7 +88,7 @@ function registerRegions(metrics: Metrics, stats: () => KvStats['regions'] | und
   )
   metrics.counter(
     'loggerhead_kv_region_retries_total',
-    'Requests that this broker has sent to a region again, by reason: wrong_region, locked, no_leader or aborted.',
+    'Region requests that this broker has retried, by reason: wrong_region, locked, no_leader or aborted.',
     countsBy('reason', 'retries'),
   )
 }

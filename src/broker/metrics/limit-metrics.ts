@@ -22,7 +22,7 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources
   const { limitHits, responses, resources } = parts.context
   metrics.counter(
     'loggerhead_limit_hits_total',
-    'How often each limit was reached, by the setting that defines it.',
+    'Times that a limit was reached, by the setting that defines it.',
     () => samplesBy('limit', limitHits),
   )
   metrics.gauge(
@@ -37,17 +37,17 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources
   )
   metrics.gauge(
     'loggerhead_requests_waiting_for_memory',
-    'Large requests that wait until others have finished, or until clients have read their responses.',
+    'Large requests that are waiting for other requests to finish or for clients to read their responses.',
     () => resources.serving.waitingCount + resources.polling.waitingCount,
   )
   metrics.counter(
     'loggerhead_event_loop_blocked_total',
-    `How often the event loop was blocked for longer than ${BLOCK_MS} ms, for any reason.`,
+    `Times that the event loop was blocked for longer than ${BLOCK_MS} ms, for any reason.`,
     () => parts.loop.timesBlocked,
   )
   metrics.gauge(
     'loggerhead_event_loop_blocked_seconds_max',
-    'The longest time for which the event loop was blocked.',
+    'Longest time for which the event loop was blocked.',
     () => parts.loop.longestMs / 1_000,
   )
 }

@@ -13,14 +13,10 @@ export function registerPeerMetrics(metrics: Metrics, { quorum }: Cluster): void
       labels: { node: String(peer.nodeId) },
       value: Number(peer[field]),
     }))
-  metrics.gauge(
-    'loggerhead_peer_up',
-    '1 when another broker of the cluster can be reached.',
-    ofEach('isAlive'),
-  )
+  metrics.gauge('loggerhead_peer_up', '1 when another broker of the cluster is reachable.', ofEach('isAlive'))
   metrics.counter(
     'loggerhead_peer_lost_total',
-    'How often the connection with another broker was lost.',
+    'Times that the connection to another broker was lost.',
     ofEach('timesLost'),
   )
   metrics.counter('loggerhead_peer_sent_bytes_total', 'Bytes sent to another broker.', ofEach('sentBytes'))
@@ -29,20 +25,16 @@ export function registerPeerMetrics(metrics: Metrics, { quorum }: Cluster): void
     'Bytes received from another broker.',
     ofEach('receivedBytes'),
   )
-  metrics.gauge(
-    'loggerhead_peer_waiting_bytes',
-    'Bytes that another broker has not accepted yet.',
-    ofEach('pendingBytes'),
-  )
+  metrics.gauge('loggerhead_peer_waiting_bytes', 'Bytes queued for another broker.', ofEach('pendingBytes'))
   const ofAll = (read: (quorum: Quorum) => number) => () => (quorum ? read(quorum) : [])
   metrics.counter(
     'loggerhead_campaigns_total',
-    'How often a replica on this broker tried to become the leader of its partition.',
+    'Times that a replica on this broker campaigned to become the leader of its partition.',
     ofAll(({ replicas }) => replicas.campaigns.count),
   )
   metrics.counter(
     'loggerhead_read_barrier_rounds_total',
-    'How often this broker has asked the others whether it still leads, so that no read is stale.',
+    'Times that this broker confirmed its leadership with the other replicas to prevent stale reads.',
     ofAll(({ replicas }) => replicas.readIndex.rounds),
   )
 }

@@ -24,9 +24,9 @@ export function registerProcessMetrics(metrics: Metrics, host: HostProcess): voi
   registerNode(metrics, read, () => idleShare)
   const delay = (kind: 'mean' | 'p99' | 'max', help: string) =>
     metrics.gauge(`nodejs_eventloop_lag_${kind}_seconds`, help, () => usage?.loopDelay[`${kind}Seconds`] ?? 0)
-  delay('mean', 'Mean delay of the event loop since the previous scrape.')
-  delay('p99', '99th percentile of the delay of the event loop since the previous scrape.')
-  delay('max', 'Longest delay of the event loop since the previous scrape.')
+  delay('mean', 'Mean event loop delay since the previous scrape.')
+  delay('p99', '99th percentile of the event loop delay since the previous scrape.')
+  delay('max', 'Maximum event loop delay since the previous scrape.')
   metrics.gauge('nodejs_version_info', 'Version of Node. The value is always 1.', () =>
     usage ? [{ labels: { version: usage.nodeVersion }, value: 1 }] : [],
   )
@@ -36,28 +36,28 @@ export function registerProcessMetrics(metrics: Metrics, host: HostProcess): voi
 function registerProcess(metrics: Metrics, read: Read, cpuSeconds: () => number): void {
   metrics.counter('process_cpu_user_seconds_total', 'CPU time spent in user mode.', read('userSeconds'))
   metrics.counter('process_cpu_system_seconds_total', 'CPU time spent in system mode.', read('systemSeconds'))
-  metrics.counter('process_cpu_seconds_total', 'CPU time in total.', cpuSeconds)
+  metrics.counter('process_cpu_seconds_total', 'Total CPU time.', cpuSeconds)
   metrics.gauge(
     'process_start_time_seconds',
-    'Start of the process, in seconds since 1970.',
+    'Start time of the process, as a Unix timestamp.',
     read('startedAtSeconds'),
   )
   metrics.gauge('process_resident_memory_bytes', 'Resident memory of the process.', read('residentBytes'))
   metrics.gauge('process_open_fds', 'Open file descriptors.', read('openFiles'))
   metrics.gauge(
     'process_max_fds',
-    'The most file descriptors that the process may open.',
+    'Maximum number of file descriptors that the process can open.',
     read('openFilesMax'),
   )
 }
 
 function registerNode(metrics: Metrics, read: Read, idleShare: () => number): void {
-  metrics.gauge('nodejs_heap_size_used_bytes', 'Used part of the V8 heap.', read('heapUsedBytes'))
+  metrics.gauge('nodejs_heap_size_used_bytes', 'V8 heap in use.', read('heapUsedBytes'))
   metrics.gauge('nodejs_heap_size_total_bytes', 'Size of the V8 heap.', read('heapTotalBytes'))
   metrics.gauge('nodejs_external_memory_bytes', 'Memory of buffers outside the heap.', read('externalBytes'))
   metrics.gauge(
     'nodejs_eventloop_utilization',
-    'Share of time in which the event loop is busy.',
+    'Fraction of time that the event loop is busy.',
     () => 1 - idleShare(),
   )
 }
@@ -74,7 +74,7 @@ function registerKafkaNames(metrics: Metrics, read: Read, idleShare: () => numbe
     read('diskWrittenBytes'),
   )
   const help =
-    'Share of time in which the event loop is idle. It does the work of both network and request threads.'
+    'Fraction of time that the event loop is idle. It does the work of both network and request threads.'
   metrics.gauge('kafka_network_socketserver_networkprocessoravgidle_percent', help, idleShare)
   metrics.gauge('kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent', help, idleShare)
 }

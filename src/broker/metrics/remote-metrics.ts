@@ -19,7 +19,7 @@ export function registerRemoteMetrics(metrics: Metrics, context: BrokerContext):
   )
   metrics.counter(
     'loggerhead_remote_errors_total',
-    'Requests to the object store that failed.',
+    'Failed requests to the object store.',
     ofEach(METHODS, 'errors'),
   )
   metrics.counter(
@@ -27,8 +27,10 @@ export function registerRemoteMetrics(metrics: Metrics, context: BrokerContext):
     'Bytes sent to the object store (put), and received from it (get).',
     ofEach(['put', 'get'], 'bytes'),
   )
-  metrics.gauge('loggerhead_remote_problem', '1 while the health check of tiered storage has a reason.', () =>
-    Number(context.remote?.problem !== undefined),
+  metrics.gauge(
+    'loggerhead_remote_problem',
+    '1 while the health check reports a problem with tiered storage.',
+    () => Number(context.remote?.problem !== undefined),
   )
   registerPartitions(metrics, context)
   registerReads(metrics, context)
@@ -38,19 +40,20 @@ function registerReads(metrics: Metrics, context: BrokerContext): void {
   const cache = () => context.remote?.reader.cache
   metrics.counter(
     'loggerhead_remote_read_bytes_total',
-    'Bytes of history that were served to readers, and those that the cache has loaded for that. Hits make the first larger.',
+    'Bytes of remote data served to readers, and bytes that the cache loaded to serve them. Cache hits ' +
+      'make the former larger.',
     () => [
       { labels: { what: 'served' }, value: cache()?.counters.servedBytes ?? 0 },
       { labels: { what: 'loaded' }, value: cache()?.counters.bytes ?? 0 },
     ],
   )
-  metrics.gauge('loggerhead_remote_cache_bytes', 'Size of the cache for history.', () => [
+  metrics.gauge('loggerhead_remote_cache_bytes', 'Size of the cache for remote data.', () => [
     { labels: { kind: 'memory' }, value: cache()?.memoryBytes ?? 0 },
     { labels: { kind: 'disk' }, value: cache()?.folderBytes ?? 0 },
   ])
   metrics.counter(
     'kafka_server_brokertopicmetrics_remotefetcherrors_total',
-    'Reads from the bucket that failed.',
+    'Failed reads from the remote store.',
     () => context.remote?.reader.counters.failures ?? 0,
   )
 }
@@ -67,17 +70,17 @@ function registerPartitions(metrics: Metrics, context: BrokerContext): void {
   }
   metrics.gauge(
     'kafka_server_brokertopicmetrics_remotelogsizebytes',
-    'Bytes of batches in the bucket. Total, and by topic.',
+    'Bytes of record batches in the remote store. Total, and by topic.',
     byTopic(({ tier }) => tier!.record.bytes),
   )
   metrics.gauge(
     'kafka_server_brokertopicmetrics_remotecopylagbytes',
-    'Bytes that wait for their upload. Total, and by topic.',
+    'Bytes waiting to be uploaded. Total, and by topic.',
     byTopic(partition => lagOf(partition).bytes),
   )
   metrics.gauge(
     'loggerhead_remote_upload_lag_seconds',
-    'Longest time for which records of a partition have waited for their upload.',
+    'Longest time that records of any partition have been waiting to be uploaded.',
     () => led().reduce((longest, partition) => Math.max(longest, lagOf(partition).ms), 0) / 1_000,
   )
 }

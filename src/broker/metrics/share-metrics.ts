@@ -14,7 +14,7 @@ export function registerShareMetrics(metrics: Metrics, { sessions, queues }: Sha
   )
   metrics.gauge(
     'loggerhead_share_partitions',
-    'Partitions that share groups read, once for each group.',
+    'Partitions that share groups are reading, counted once per group.',
     () => queues.size,
   )
   metrics.gauge(
@@ -36,12 +36,12 @@ export function registerShareMetrics(metrics: Metrics, { sessions, queues }: Sha
     )
   gauge(
     'loggerhead_share_group_locked_records',
-    'Records that the members of a share group hold now.',
+    'Records currently locked by the members of a share group.',
     ({ core }) => core?.ranges.sizes.acquired ?? 0,
   )
   gauge(
     'loggerhead_share_group_unwritten_dead_letters',
-    'Records that a share group keeps, because their dead letters cannot be written.',
+    'Records that a share group retains because their dead letters cannot be written.',
     queue => queue.unwrittenLetters,
   )
 }
@@ -56,7 +56,7 @@ function registerCounters(metrics: Metrics, queues: ShareQueues): void {
     )
   counter(
     'loggerhead_share_group_deliveries_total',
-    'Records delivered to a share group, with repetitions.',
+    'Records delivered to a share group, including redeliveries.',
     'delivered',
   )
   metrics.counter(
@@ -69,12 +69,12 @@ function registerCounters(metrics: Metrics, queues: ShareQueues): void {
   )
   counter(
     'loggerhead_share_group_expired_locks_total',
-    'Records whose lock has ended before an acknowledgement.',
+    'Records whose lock expired before they were acknowledged.',
     'expired',
   )
   counter(
     'loggerhead_share_group_exhausted_records_total',
-    'Records that have failed in their last allowed delivery.',
+    'Records that failed on their last allowed delivery attempt.',
     'exhausted',
   )
   counter(

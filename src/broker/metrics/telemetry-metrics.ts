@@ -6,12 +6,12 @@ export function registerTelemetryMetrics(metrics: Metrics, telemetry: ClientTele
   const { series, counters } = telemetry
   metrics.gauge(
     'loggerhead_telemetry_clients',
-    'Client instances that take part in telemetry.',
+    'Client instances that participate in telemetry.',
     () => telemetry.clientCount,
   )
   metrics.gauge(
     'loggerhead_telemetry_clients_max',
-    'The most client instances that are remembered.',
+    'Maximum number of client instances tracked for telemetry.',
     () => INSTANCES_MAX,
   )
   metrics.gauge('loggerhead_telemetry_series', 'Series pushed by clients.', () => series.count)

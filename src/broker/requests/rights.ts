@@ -58,7 +58,7 @@ const rights = {
   ConsumerGroupHeartbeat: { group: READ, notes: 'DESCRIBE on the topics of the subscription' },
   CreateAccessKey: { notes: 'ALTER on the cluster, unless the key is your own and your password is stored' },
   CreateAcls: { cluster: ALTER, inHandler: true },
-  CreateDelegationToken: { notes: 'CREATE_TOKENS on the user, if the token is for somebody else' },
+  CreateDelegationToken: { notes: 'CREATE_TOKENS on the user, if the token is for another user' },
   CreatePartitions: { topics: ALTER },
   CreateTopics: {
     topics: CREATE,
@@ -92,7 +92,7 @@ const rights = {
   DescribeUserScramCredentials: { cluster: DESCRIBE },
   ElectLeaders: { cluster: ALTER },
   EndTxn: { transaction: WRITE, inHandler: true },
-  ExpireDelegationToken: { notes: 'to be the owner of the token, or one of its renewers' },
+  ExpireDelegationToken: { notes: 'you must own the token or be one of its renewers' },
   Fetch: { topics: READ, inHandler: true, waits: true },
   FindCoordinator: {
     groups: DESCRIBE,
@@ -111,7 +111,7 @@ const rights = {
   },
   JoinGroup: { group: READ, waits: true },
   LeaveGroup: { group: READ },
-  ListAccessKeys: { notes: 'ALTER on the cluster, to see the keys of others' },
+  ListAccessKeys: { notes: "ALTER on the cluster, to see other users' keys" },
   ListConfigResources: { cluster: DESCRIBE_CONFIGS },
   ListGroups: { groups: DESCRIBE, clusterSuffices: DESCRIBE, inHandler: true },
   ListOffsets: { topics: DESCRIBE },
@@ -131,7 +131,7 @@ const rights = {
   ReadShareGroupState: { cluster: CLUSTER_ACTION },
   ReadShareGroupStateSummary: { cluster: CLUSTER_ACTION },
   RemoveRaftVoter: { cluster: ALTER },
-  RenewDelegationToken: { notes: 'to be the owner of the token, or one of its renewers' },
+  RenewDelegationToken: { notes: 'you must own the token or be one of its renewers' },
   RestoreSubscription: { cluster: ALTER },
   RevokeUsers: { cluster: ALTER, inHandler: true },
   SaslAuthenticate: EVERYONE,
@@ -143,7 +143,7 @@ const rights = {
   StreamsGroupDescribe: { groups: DESCRIBE, notes: 'DESCRIBE on the topics of the topology' },
   StreamsGroupHeartbeat: {
     group: READ,
-    notes: 'DESCRIBE on the topics of the topology, and CREATE on the internal topics that are missing',
+    notes: 'DESCRIBE on the topics of the topology, and CREATE on any missing internal topics',
   },
   StreamsGroupTopologyDescriptionUpdate: { group: READ },
   SyncGroup: { group: READ, waits: true },
@@ -152,7 +152,11 @@ const rights = {
   UnregisterController: { cluster: ALTER },
   UpdateFeatures: { cluster: ALTER },
   WriteShareGroupState: { cluster: CLUSTER_ACTION },
-  WriteTxnMarkers: { cluster: CLUSTER_ACTION, notes: 'ALTER on the cluster suffices, too', inHandler: true },
+  WriteTxnMarkers: {
+    cluster: CLUSTER_ACTION,
+    notes: 'ALTER on the cluster is also sufficient',
+    inHandler: true,
+  },
 } as const satisfies Readonly<Record<string, ApiRight>>
 
 /** The name of an API that the table has. */

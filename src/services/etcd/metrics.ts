@@ -37,8 +37,10 @@ export function registerEtcdMetrics(
   registerDisk(metrics, () => reading)
   registerClients(metrics, fields, () => (reading ? calls.all : []))
   registerPeers(metrics, () => (reading ? membership.traffic() : []))
-  metrics.gauge('etcd_server_version', 'Version of etcd whose API is served. The value is always 1.', () =>
-    reading ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
+  metrics.gauge(
+    'etcd_server_version',
+    'Version of the etcd API that is served. The value is always 1.',
+    () => (reading ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : []),
   )
 }
 
@@ -54,34 +56,35 @@ function registerStore({ gauge, counter }: FieldMetrics): void {
   gauge('etcd_server_is_leader', '1 on the broker that leads the key-value store.', 'isLeader')
   counter(
     'etcd_server_leader_changes_seen_total',
-    'Elections of a leader of the key-value store after the first.',
+    'Leader elections of the key-value store, excluding the first.',
     'term',
   )
   gauge(
     'etcd_server_proposals_committed_total',
-    'End of the committed part of the log of the key-value store.',
+    "Committed offset of the key-value store's log.",
     'committedOffset',
   )
   gauge(
     'etcd_server_proposals_applied_total',
-    'End of the part of this log that is applied.',
+    "Applied offset of the key-value store's log.",
     'appliedOffset',
   )
   gauge(
     'etcd_server_proposals_pending',
-    'Writes through this broker that are not applied yet.',
+    'Writes submitted through this broker that have not been applied yet.',
     'proposalsPending',
   )
   counter(
     'etcd_server_proposals_failed_total',
-    'Writes through this broker that were not confirmed in time, or had no leader.',
+    'Writes submitted through this broker that timed out or found no leader.',
     'proposalsFailed',
   )
   gauge('etcd_server_quota_backend_bytes', 'The setting loggerhead.kv.quota.bytes.', 'quotaBytes')
   gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the key-value store on this broker.', 'diskBytes')
   gauge(
     'etcd_mvcc_db_total_size_in_use_in_bytes',
-    'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
+    "Size counted against the quota: that of the store's files or, near the quota, that of all keys " +
+      'and values.',
     'bytes',
   )
   counter('etcd_mvcc_put_total', 'Puts that this broker has applied.', 'puts')
@@ -92,10 +95,10 @@ function registerStore({ gauge, counter }: FieldMetrics): void {
   )
   gauge('etcd_debugging_mvcc_current_revision', 'Newest revision of the key-value store.', 'revision')
   gauge('etcd_debugging_mvcc_compact_revision', 'Revision of the last compaction.', 'compactedRevision')
-  gauge('etcd_debugging_mvcc_watcher_total', 'Watches of the key-value store on this broker.', 'watchers')
+  gauge('etcd_debugging_mvcc_watcher_total', 'Key-value watches on this broker.', 'watchers')
   gauge(
     'etcd_debugging_mvcc_slow_watcher_total',
-    'Watches that are behind, and read older changes.',
+    'Watches that have fallen behind and are reading older changes.',
     'slowWatchers',
   )
 }
@@ -104,12 +107,12 @@ function registerDisk(metrics: Metrics, reading: () => Reading | undefined): voi
   const only = (histogram: Histogram | undefined) => (histogram ? [{ labels: {}, histogram }] : [])
   metrics.histogram(
     'etcd_disk_wal_fsync_duration_seconds',
-    'Time of the synced writes to the journal that has the log of the key-value store.',
+    "Latency of synced writes to the journal that contains the key-value store's log.",
     () => only(reading()?.journalSyncSeconds),
   )
   metrics.histogram(
     'etcd_disk_backend_commit_duration_seconds',
-    'Time in which the engine of the key-value store has made its state durable, once a minute.',
+    "Time that the key-value store's engine takes to make its state durable, which it does once a minute.",
     () => only(reading()?.syncSeconds),
   )
 }
@@ -120,10 +123,10 @@ function registerClients(metrics: Metrics, { counter }: FieldMetrics, calls: () 
     grpc_method: method,
     grpc_type: type,
   })
-  metrics.counter('grpc_server_started_total', 'Calls of the API of etcd, over gRPC and as JSON.', () =>
+  metrics.counter('grpc_server_started_total', 'etcd API calls started, over gRPC or JSON.', () =>
     calls().map(call => ({ labels: labelsOf(call), value: call.started })),
   )
-  metrics.counter('grpc_server_handled_total', 'Calls of the API of etcd that have ended, by status.', () =>
+  metrics.counter('grpc_server_handled_total', 'etcd API calls completed, by status.', () =>
     calls().flatMap(call =>
       Array.from(call.handled, ([code, value]) => ({
         labels: { ...labelsOf(call), grpc_code: code },
@@ -131,17 +134,17 @@ function registerClients(metrics: Metrics, { counter }: FieldMetrics, calls: () 
       })),
     ),
   )
-  metrics.histogram('grpc_server_handling_seconds', 'Time of the calls that have one response.', () =>
+  metrics.histogram('grpc_server_handling_seconds', 'Latency of calls that have a single response.', () =>
     calls()
       .filter(({ type, started }) => type === 'unary' && started > 0)
       .map(call => ({ labels: labelsOf(call), histogram: call.seconds })),
   )
   counter(
     'etcd_network_client_grpc_received_bytes_total',
-    'Bytes of the requests with gRPC.',
+    'Bytes received in gRPC requests.',
     'receivedBytes',
   )
-  counter('etcd_network_client_grpc_sent_bytes_total', 'Bytes of the responses with gRPC.', 'sentBytes')
+  counter('etcd_network_client_grpc_sent_bytes_total', 'Bytes sent in gRPC responses.', 'sentBytes')
 }
 
 function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): void {
@@ -150,12 +153,12 @@ function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): v
     peers().map(peer => ({ labels: labelsOf(label, peer), value: pick(peer) }))
   metrics.counter(
     'etcd_network_peer_sent_bytes_total',
-    'Bytes sent to another broker, also those of topics.',
+    'Bytes sent to another broker, including topic replication.',
     ofEach('To', peer => peer.sentBytes),
   )
   metrics.counter(
     'etcd_network_peer_received_bytes_total',
-    'Bytes received from another broker, also those of topics.',
+    'Bytes received from another broker, including topic replication.',
     ofEach('From', peer => peer.receivedBytes),
   )
   metrics.counter(
@@ -163,9 +166,12 @@ function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): v
     'Messages that could not be sent to another broker.',
     ofEach('To', peer => peer.droppedFrames),
   )
-  metrics.histogram('etcd_network_peer_round_trip_time_seconds', 'Time of a ping to another broker.', () =>
-    peers().flatMap(peer =>
-      peer.roundTripSeconds ? { labels: labelsOf('To', peer), histogram: peer.roundTripSeconds } : [],
-    ),
+  metrics.histogram(
+    'etcd_network_peer_round_trip_time_seconds',
+    'Round-trip time of a ping to another broker.',
+    () =>
+      peers().flatMap(peer =>
+        peer.roundTripSeconds ? { labels: labelsOf('To', peer), histogram: peer.roundTripSeconds } : [],
+      ),
   )
 }

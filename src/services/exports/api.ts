@@ -25,7 +25,7 @@ export function serveAdminApi<Machine extends BlobMachine>(
   const family = `loggerhead_${kind.service}`
   const log = `Size of the log of a ${kind.noun} on this broker.`
   host.metrics.gauge(`${family}_log_bytes`, log, sizes('logBytes'))
-  const live = `Size of the records of a ${kind.noun} that are still needed. The rest of its log is garbage.`
+  const live = `Size of the live records of a ${kind.noun}. The rest of its log is garbage.`
   host.metrics.gauge(`${family}_live_bytes`, live, sizes('liveBytes'))
   const pipeline = new RoutePipeline(host, {
     routes: exportRoutesOf(context),

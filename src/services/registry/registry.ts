@@ -131,30 +131,32 @@ function registerMetrics(
 ): void {
   metrics.gauge(
     'loggerhead_schemas_subjects',
-    'Subjects in the schema registry, with the soft-deleted ones.',
+    'Subjects in the schema registry, including soft-deleted ones.',
     () => store.state.subjects.size,
   )
-  metrics.gauge('loggerhead_schemas_versions', 'Versions in the schema registry that are not deleted.', () =>
-    store.state.countLive(),
+  metrics.gauge(
+    'loggerhead_schemas_versions',
+    'Versions in the schema registry, excluding deleted ones.',
+    () => store.state.countLive(),
   )
   metrics.gauge(
     'loggerhead_schemas_bytes',
-    'Size of the schema registry, as loggerhead.schemas.quota.bytes counts it.',
+    'Size of the schema registry, as counted against loggerhead.schemas.quota.bytes.',
     () => store.state.bytes,
   )
   metrics.gauge(
     'loggerhead_schemas_writable',
-    '0 if the settings or a record of _schemas keep the registry from taking writes, and otherwise 1.',
+    '1 if the registry accepts writes, or 0 if the settings or a record of _schemas prevent them.',
     () => (store.obstacle ? 0 : 1),
   )
   metrics.counter(
     'loggerhead_schemas_requests_total',
-    'Requests to the schema registry that this broker has answered, by HTTP status.',
+    'Schema registry requests served by this broker, by HTTP status.',
     () => Array.from(responses, ([status, value]) => ({ labels: { status: String(status) }, value })),
   )
   metrics.counter(
     'loggerhead_schemas_refused_batches_total',
-    'Batches that this broker has refused, because a record did not have or fit a registered schema.',
+    'Batches rejected because a record had no registered schema or did not conform to it.',
     () => recordCheck.refusals,
   )
 }

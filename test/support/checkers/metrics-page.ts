@@ -17,38 +17,39 @@ const isExporter = (name: string) => /^kafka_(brokers?|topic|consumergroup)(_|$)
 
 const SECTIONS: readonly Section[] = [
   {
-    title: 'As Kafka’s own metrics',
-    text: `These have the names that the JMX exporter assigns to Kafka's metrics with the rules of [Strimzi](https://strimzi.io). The dashboards \`strimzi-kafka\` and
-\`strimzi-kraft\` work with them, except for their panels about the JVM, the container and its volume. A sample without the label \`topic\` is the total of all topics.
-In a cluster, the leader of a partition reports which replicas are in sync, and the controller reports what concerns the whole cluster. So dashboards can add up the values of
-all nodes.`,
+    title: 'Kafka broker metrics',
+    text: `These use the names that the JMX exporter gives Kafka's metrics under [Strimzi](https://strimzi.io)'s rules, so the \`strimzi-kafka\` and
+\`strimzi-kraft\` dashboards work, apart from their JVM, container and volume panels. A sample without the \`topic\` label is the total for all topics.
+In a cluster, only the leader of a partition reports its in-sync replicas, and only the controller reports cluster-wide values, so you can sum
+them across nodes.`,
     has: name => !isProcess(name) && !isOwn(name) && !isExporter(name) && !isEtcd(name),
   },
   {
-    title: 'As kafka_exporter',
-    text: `These have the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter). Grafana's dashboard 7589 and \`strimzi-kafka-exporter\` work without it. A group has a
-lag for all partitions of the topics in which it has committed an offset. kafka_exporter reports -1 for a partition without a committed offset, and leaves it out of the sum. Here all its records count, also old ones that the group has skipped. A group that has never had members chooses its partitions by hand, so it has a lag only where it has committed.
+    title: 'Consumer lag and topic metrics',
+    text: `These use the names of [kafka_exporter](https://github.com/danielqsj/kafka_exporter), so Grafana dashboard 7589 and \`strimzi-kafka-exporter\` work without running the exporter.
 
-The offset of a share group is its start offset, and its lag counts the unfinished offsets from there on. The group's coordinator reports both, also while the group has no members, for each partition from which a member has ever fetched. It must ask other brokers, and a scrape waits 250 ms for them. A partition without an answer keeps its last numbers. Each partition adds a millisecond before the next round of questions, so the numbers of 10,000 partitions are renewed about every ten seconds.
+Lag is reported for every partition of each topic in which a group has committed an offset. If a partition has no committed offset, all its records count as lag, including old ones that the group skipped; kafka_exporter instead reports -1 and leaves the partition out of the sum. A group that has never had members assigns its partitions manually, so its lag is reported only where it has committed.
 
-\`loggerhead_share_group_oldest_unfinished_seconds\` counts from the first scrape that saw the record. So it can be too low, and begins again when the group gets another coordinator. The other \`loggerhead_share_group_…\` metrics come from the leaders of the partitions: add up those of all brokers. A broker keeps the counters of the last 1,000 groups that no longer read from it. Those of an earlier one begin again at 0.`,
+For a share group, the offset is its start offset, and the lag is the number of unfinished offsets from there on. The group's coordinator reports both for every partition that a member has ever fetched from, even while the group is empty. These values can be slightly stale: a scrape waits 250 ms for other brokers and otherwise reuses the previous values, and with 10,000 partitions they are refreshed about every ten seconds.
+
+\`loggerhead_share_group_oldest_unfinished_seconds\` counts from the first scrape that saw the record, so it can be too low, and it restarts when the coordinator changes. The other \`loggerhead_share_group_…\` metrics come from the partition leaders, so sum them across brokers. A broker keeps the counters of the last 1,000 groups that stopped reading from it; older ones restart at 0.`,
     has: isExporter,
   },
   {
-    title: 'As etcd',
-    text: `These have the names of etcd's metrics, and samples once the [key-value store](../guides/kv.md) exists. They include all that etcd's own dashboard and alerts (its mixin) read.
-Labels name members by their ids in hexadecimal digits. The alerts about fragmentation and slow commits mean less here: the engine tidies up by itself, and no write waits for its commit.
-There are no metrics for parts that Loggerhead lacks: bbolt and its defragmentation, the files and transfers of Raft's snapshots, and Go's runtime.`,
+    title: 'etcd metrics',
+    text: `These use etcd's metric names, and have samples once the [key-value store](../guides/kv.md) exists. They cover everything that etcd's own dashboard and alerts (its mixin) use.
+Labels identify members by their hexadecimal ids. The alerts about fragmentation and slow commits matter less here, because the engine reclaims space by itself and writes do not wait for its commit.
+There are no metrics for components that Loggerhead lacks: bbolt and its defragmentation, Raft snapshot files and transfers, and the Go runtime.`,
     has: isEtcd,
   },
   {
-    title: 'The process',
-    text: 'These have the names that the Prometheus client for Node uses. Values that the operating system does not report are left out.',
+    title: 'Process metrics',
+    text: 'These use the same names as the Prometheus client for Node. Values that the operating system does not report are omitted.',
     has: isProcess,
   },
   {
-    title: 'Loggerhead’s own',
-    text: 'Every limit has a metric for its current use, and one for what was refused because of it. Metrics of other brokers exist only in a cluster, and those of a service once it is in use. The metrics of webhooks have the label `subscription`, and those of mirrors `mirror`. Requests of NBD and NFS have `operation` and `status`.',
+    title: 'Loggerhead metrics',
+    text: 'Every limit has one metric for current usage and one for rejections. Metrics about other brokers appear only in a cluster, and those of a service appear once it is in use. Webhook metrics carry a `subscription` label, mirror metrics a `mirror` label, and NBD and NFS requests `operation` and `status` labels.',
     has: isOwn,
   },
 ]
@@ -56,7 +57,7 @@ There are no metrics for parts that Loggerhead lacks: bbolt and its defragmentat
 export function metricsPage(metrics: readonly ReadMetric[]): string {
   const sections = SECTIONS.map(({ title, text, has }) => {
     const rows = metrics.filter(({ name }) => has(name)).map(rowOf)
-    return `## ${title}\n\n${text}\n\n| Metric | Type | Labels | What it tells |\n| --- | --- | --- | --- |\n${rows.join('\n')}\n`
+    return `## ${title}\n\n${text}\n\n| Metric | Type | Labels | Description |\n| --- | --- | --- | --- |\n${rows.join('\n')}\n`
   })
   return `${introduction}\n${sections.join('\n')}`
 }
@@ -65,16 +66,24 @@ const introduction = `<!-- Written by \`npm run docs\`; change the source instea
 
 # Metrics and health
 
-\`loggerhead start\` serves both over HTTP on \`http://localhost:9644\`. The settings are \`loggerhead.http.host\` and \`loggerhead.http.port\`, and \`loggerhead.http.enable=false\` turns it off. By
-default, only programs on the same machine can read them. With [access rules](../guides/authorization.md), metrics need the name and password of a user with the right to describe
-the cluster (\`curl -u NAME\`), unless you set \`loggerhead.http.metrics.public=true\`. In tests, \`createBroker({ httpPort: 0 })\` serves them on a free
-port, and \`broker.metrics()\` returns the text without HTTP.
+A broker serves Prometheus metrics and health checks on \`http://localhost:9644\`, which by default is reachable only from the same machine.
+Change the address with \`loggerhead.http.host\` and \`loggerhead.http.port\`, or disable it with \`loggerhead.http.enable=false\`.
 
-| Path | |
+If the cluster enforces [ACLs](../guides/authorization.md), reading metrics requires the credentials of a user with DESCRIBE permission on the
+cluster (\`curl -u NAME\`), unless you set \`loggerhead.http.metrics.public=true\`. In tests, \`createBroker({ httpPort: 0 })\` serves metrics on a
+free port, and \`broker.metrics()\` returns them without HTTP.
+
+| Path | Response |
 | --- | --- |
-| \`/health/live\` | 200 while the process can continue, even during a long recovery; 503 when it needs a restart |
-| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](cluster.md#readiness) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too, and so are [settings and clocks](deletions.md) that differ between brokers |
-| \`/metrics\` | all metrics in the Prometheus text format |
+| \`/health/live\` | 200 while the process is working, even during a long recovery; 503 if it must be restarted |
+| \`/health/ready\` | 200 if the broker is ready; otherwise 503, with the reasons as JSON |
+| \`/metrics\` | All metrics, in the Prometheus text format |
+
+A broker is ready when clients can connect, all log directories are online and all groups are loaded. In a cluster, it must also know the
+controller and have [caught up](cluster.md#readiness) since it started. The response also reports partitions without a leader, and
+[settings and clocks](deletions.md) that differ between brokers.
+
+To scrape a broker, add this to your Prometheus configuration:
 
 \`\`\`yaml
 scrape_configs:
@@ -82,23 +91,23 @@ scrape_configs:
     static_configs: [{ targets: ['localhost:9644'] }]
 \`\`\`
 
-There are [dashboards for Grafana and alerts](../guides/monitoring.md#dashboards).
+Loggerhead comes with [Grafana dashboards and alert rules](../guides/monitoring.md#dashboards).
 
-A metric has at most \`loggerhead.metrics.series.max\` series. \`loggerhead_metrics_left_out\` shows which metrics had more. The broker continues to serve clients during a
-scrape.
+Each metric is limited to \`loggerhead.metrics.series.max\` series, and \`loggerhead_metrics_left_out\` shows which ones exceeded that. The broker
+keeps serving clients during a scrape.
 
 ## Metrics pushed by clients
 
-Clients with KIP-714 (the Java client since 3.7, librdkafka) push their own metrics when a subscription asks for them. They appear on \`/metrics\` as \`kafka_client_*\`:
+Clients that support KIP-714 (the Java client since 3.7, librdkafka) push their own metrics when a subscription asks for them. They appear on \`/metrics\` as \`kafka_client_*\`:
 \`org.apache.kafka.producer.record.send.total\` becomes \`kafka_client_producer_record_send_total\`. The labels are \`client_id\`, \`client_instance_id\`,
-\`client_software_name\`, \`client_software_version\`, and those that the client adds (\`topic\`, \`partition\`, \`node_id\`, \`group_id\` …). The metrics of a client disappear when it
-has been silent for three of its intervals. Create a subscription by giving it settings:
+\`client_software_name\`, \`client_software_version\`, and those that the client adds (\`topic\`, \`partition\`, \`node_id\`, \`group_id\` …). The metrics of a client disappear after three
+intervals without a push. To create a subscription, configure it:
 
 \`\`\`sh
 loggerhead config set client-metrics all 'metrics=*' interval.ms=10000 'match=client_id=.*'
 \`\`\`
 
-The broker offers telemetry to clients only while a subscription exists. A client that connected before the first subscription pushes metrics after it has reconnected.
+The broker offers telemetry to clients only while a subscription exists. A client that connected before the first subscription starts pushing metrics only after it reconnects.
 
 The patterns in \`match\` are evaluated in linear time, so lookaround and backreferences are not allowed. At most \`loggerhead.telemetry.series.max\` series are kept.
 `

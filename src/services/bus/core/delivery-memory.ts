@@ -135,7 +135,7 @@ export class PollResponseMemory extends DeliveryMemory {}
 
 export function registerDeliveryMetrics(bus: Bus): void {
   const [records, responses] = [bus.part(DeliveryMemory), bus.part(PollResponseMemory)]
-  const help = 'Memory for records that the event bus has read and not delivered yet.'
+  const help = 'Memory used by records that the event bus has read but not yet delivered.'
   bus.host.metrics.gauge(
     'loggerhead_events_delivery_bytes',
     help,

@@ -65,7 +65,7 @@ export class SharedProducer {
 
   constructor({ host }: Bus) {
     this.#host = host
-    const help = 'Bytes that the event bus has taken, and that are not committed yet.'
+    const help = 'Bytes that the event bus has accepted but not yet committed.'
     host.metrics.gauge('loggerhead_events_buffered_bytes', help, () => this.#bytes)
   }
 

@@ -122,8 +122,12 @@ export class IdempotencyTable {
     this.#decompressor = new Decompressor(this.#host.clock, { ...DECOMPRESSION_LIMITS, outputBytesMax })
     this.#producer = bus.part(SharedProducer)
     const { metrics } = bus.host
-    metrics.gauge('loggerhead_events_idempotency_keys', 'Keys that this broker remembers.', () => this.#size)
-    const help = 'Appends that were left out, because their Idempotency-Key was known.'
+    metrics.gauge(
+      'loggerhead_events_idempotency_keys',
+      'Idempotency keys that this broker tracks.',
+      () => this.#size,
+    )
+    const help = 'Appends skipped because their Idempotency-Key had been seen before.'
     metrics.counter('loggerhead_events_idempotent_repeats_total', help, () => this.#repeats)
   }
 

@@ -82,7 +82,7 @@ export class QueueMembers {
   constructor(bus: Bus) {
     this.#bus = bus
     this.#expiry = bus.host.tasks.create('queue-member-expiry', {}, () => this.#expire())
-    const help = 'Members of share groups that this broker runs for pull queues over HTTP.'
+    const help = 'Share group members that this broker runs for HTTP pull queues.'
     bus.host.metrics.gauge('loggerhead_events_queue_members', help, () => this.#members.size)
   }
 

@@ -25,11 +25,15 @@ export class SseStreams {
     const { counts } = this
     this.#bus = bus
     this.thread = host.openThread()
-    metrics.gauge('loggerhead_events_streams', 'Open streams of Server-Sent Events.', () => this.#open.used)
-    metrics.gauge('loggerhead_events_stream_feeds', 'Reads that streams share.', () => this.#feeds.size)
+    metrics.gauge('loggerhead_events_streams', 'Open Server-Sent Events streams.', () => this.#open.used)
+    metrics.gauge(
+      'loggerhead_events_stream_feeds',
+      'Topic reads that are shared among streams.',
+      () => this.#feeds.size,
+    )
     metrics.counter(
       'loggerhead_events_stream_catch_ups_total',
-      'Times that a stream has read for itself, because it was behind the others.',
+      'Times that a stream had to read on its own because it was behind the others.',
       () => counts.catchUps,
     )
     metrics.counter(
@@ -39,7 +43,7 @@ export class SseStreams {
     )
     metrics.counter(
       'loggerhead_events_stream_filter_errors_total',
-      'Evaluations in which the filter of a stream has failed.',
+      'Stream filter evaluations that failed.',
       () => counts.filterErrors,
     )
   }

@@ -143,8 +143,12 @@ export class Mirrors {
       bus.host.metrics.gauge(`loggerhead_events_mirror_${name}`, help, () =>
         this.#all.map(mirror => ({ labels: { mirror: mirror.definition.name }, value: read(mirror) })),
       )
-    gauge('lag_revisions', 'Revisions of the store that a mirror has not passed yet.', one => one.status.lag)
-    gauge('failing', '1 while a mirror fails, and tries again.', one =>
+    gauge(
+      'lag_revisions',
+      'Revisions by which a mirror lags behind the key-value store.',
+      one => one.status.lag,
+    )
+    gauge('failing', '1 while a mirror is failing and retrying.', one =>
       Number(one.status.state === 'failing'),
     )
   }

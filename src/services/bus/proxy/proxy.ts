@@ -29,17 +29,17 @@ export function openProxy(bus: Bus): HttpHandler {
   const { metrics } = host
   metrics.counter(
     'loggerhead_events_proxy_produced_total',
-    'Records that the REST Proxy has stored.',
+    'Records produced through the REST Proxy.',
     () => totals.produced,
   )
   metrics.counter(
     'loggerhead_events_proxy_polled_total',
-    'Records that consumer instances have returned.',
+    'Records returned by REST Proxy consumer instances.',
     () => totals.polled,
   )
   metrics.gauge(
     'loggerhead_events_proxy_consumers',
-    'Consumer instances on this broker.',
+    'REST Proxy consumer instances on this broker.',
     () => instances.size,
   )
 

@@ -24,14 +24,14 @@ export function registerPushMetrics(bus: Bus): void {
   const [gauge, counter] = [fieldMetric('gauge'), fieldMetric('counter')]
   metrics.gauge(
     'loggerhead_events_push_state',
-    '1 for the state of a subscription: active, paused, circuit-open or blocked.',
+    '1 for the current state of a subscription: active, paused, circuit-open or blocked.',
     () => statuses.map(([subscription, { state }]) => ({ labels: { subscription, state }, value: 1 })),
   )
-  gauge('backlog_records', 'backlog', 'Records that wait for their first attempt.')
-  gauge('retries', 'retries', 'Events that wait for another attempt.')
+  gauge('backlog_records', 'backlog', 'Records waiting for their first delivery attempt.')
+  gauge('retries', 'retries', 'Events waiting for a retry.')
   metrics.gauge(
     'loggerhead_events_push_oldest_event_age_seconds',
-    'Age of the oldest event that is not finished, or 0.',
+    'Age of the oldest unfinished event, or 0 if there is none.',
     () => samples(one => (one.oldestEventAgeMs ?? 0) / 1_000),
   )
   metrics.counter(
@@ -42,12 +42,12 @@ export function registerPushMetrics(bus: Bus): void {
       ...samples(one => one.failedAttempts, { result: 'failed' }),
     ],
   )
-  counter('dead_letters_total', 'deadLetters', 'Events that were written to the dead letters.')
+  counter('dead_letters_total', 'deadLetters', 'Events written to the dead-letter topic.')
   counter(
     'dropped_events_total',
     'dropped',
-    'Events that have failed for good without a topic for dead letters.',
+    'Events that failed permanently and were dropped because there is no dead-letter topic.',
   )
   counter('lost_records_total', 'lost', 'Records that were deleted before a subscription had read them.')
-  counter('filter_errors_total', 'filterErrors', 'Events for which an expression of a filter has failed.')
+  counter('filter_errors_total', 'filterErrors', 'Events for which a filter expression failed.')
 }

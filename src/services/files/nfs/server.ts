@@ -88,18 +88,19 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
   const bytes = { received: 0, sent: 0 }
   const load = { requests: 0 }
   let connections = 0
-  metrics.counter(
-    'loggerhead_files_requests_total',
-    'Calls of NFS and MOUNT that this broker has answered.',
-    () =>
-      Array.from(counts, ([key, value]) => {
-        const [operation = '', status = ''] = key.split(' ')
-        return { labels: { operation, status }, value }
-      }),
+  metrics.counter('loggerhead_files_requests_total', 'NFS and MOUNT calls served by this broker.', () =>
+    Array.from(counts, ([key, value]) => {
+      const [operation = '', status = ''] = key.split(' ')
+      return { labels: { operation, status }, value }
+    }),
   )
-  metrics.counter('loggerhead_files_received_bytes_total', 'Bytes in calls of NFS.', () => bytes.received)
-  metrics.counter('loggerhead_files_sent_bytes_total', 'Bytes in answers of NFS.', () => bytes.sent)
-  metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
+  metrics.counter(
+    'loggerhead_files_received_bytes_total',
+    'Bytes received in NFS calls.',
+    () => bytes.received,
+  )
+  metrics.counter('loggerhead_files_sent_bytes_total', 'Bytes sent in NFS replies.', () => bytes.sent)
+  metrics.gauge('loggerhead_files_connections', 'Open NFS connections.', () => connections)
   return client => {
     connections++
     const address = ruleAddressOf(client.host, host.auth)

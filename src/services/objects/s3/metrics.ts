@@ -17,20 +17,20 @@ export class S3Metrics {
   #sentBytes = 0
 
   constructor({ host: { metrics }, buckets }: S3Context) {
-    metrics.counter('loggerhead_s3_requests_total', 'Requests of S3 that this broker has answered.', () =>
+    metrics.counter('loggerhead_s3_requests_total', 'S3 requests served by this broker.', () =>
       [...this.#operations].flatMap(([operation, { statuses }]) =>
         Array.from(statuses, ([status, value]) => ({ labels: { operation, status: `${status}` }, value })),
       ),
     )
     metrics.histogram(
       'loggerhead_s3_request_seconds',
-      'Time from a request of S3 to the head of its response.',
+      'Time from an S3 request to its response headers.',
       () =>
         Array.from(this.#operations, ([operation, { histogram }]) => ({ labels: { operation }, histogram })),
     )
-    const received = 'Bytes in the bodies of successful requests of S3, as these have announced them.'
+    const received = 'Declared body size of successful S3 requests, in bytes.'
     metrics.counter('loggerhead_s3_received_bytes_total', received, () => this.#receivedBytes)
-    const sent = 'Bytes in the bodies of responses of S3, counted when a response begins.'
+    const sent = 'Body size of S3 responses, in bytes, counted when a response starts.'
     metrics.counter('loggerhead_s3_sent_bytes_total', sent, () => this.#sentBytes)
     const sizes = (field: 'logBytes' | 'liveBytes') => () =>
       Array.from(buckets.usages(), usage => ({ labels: { bucket: usage.name }, value: usage[field] }))
@@ -39,7 +39,7 @@ export class S3Metrics {
       'Size of the log of a bucket on this broker.',
       sizes('logBytes'),
     )
-    const live = 'Size of the records of a bucket that are still needed. The rest of its log is garbage.'
+    const live = 'Size of the live records of a bucket. The rest of its log is garbage.'
     metrics.gauge('loggerhead_s3_bucket_live_bytes', live, sizes('liveBytes'))
   }
 

@@ -34,12 +34,12 @@ export function openRelays(
       .map(one => ({ labels: { bucket: one.bucketName }, value: read(one) }))
   host.metrics.gauge(
     'loggerhead_s3_events_waiting',
-    'Notifications of a bucket that are not in their topics yet. Its leader reports them.',
+    'Bucket notifications not yet written to their topics. Reported by the leader of the bucket.',
     each(relay => relay.waiting),
   )
   host.metrics.gauge(
     'loggerhead_s3_events_delay_seconds',
-    'Age of the oldest notification of a bucket that waits.',
+    'Age of the oldest pending notification of a bucket.',
     each(relay => relay.delayMs / 1000),
   )
   return leadership => {

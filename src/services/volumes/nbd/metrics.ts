@@ -11,8 +11,8 @@ export class NbdMetrics {
   #writtenBytes = 0
 
   constructor(metrics: Metrics) {
-    metrics.gauge('loggerhead_volumes_connections', 'Open connections of NBD.', () => this.connections)
-    const requests = 'Requests of NBD that this broker has answered.'
+    metrics.gauge('loggerhead_volumes_connections', 'Open NBD connections.', () => this.connections)
+    const requests = 'NBD requests served by this broker.'
     metrics.counter('loggerhead_volumes_requests_total', requests, () => this.#requests.values())
     const [read, written] = [
       'Bytes that clients have read over NBD.',
