@@ -1,4 +1,4 @@
-# Builds the image of Loggerhead. docs/guides/docker.md describes how to use the image.
+# Builds the Loggerhead image. See docs/guides/docker.md for how to use it.
 #
 #   docker build -f docker/Dockerfile -t loggerhead .
 #
@@ -24,10 +24,10 @@ LABEL org.opencontainers.image.title="Loggerhead" \
       org.opencontainers.image.description="A Kafka broker for people who build on Node" \
       org.opencontainers.image.licenses="Apache-2.0"
 
-# A new volume gets the owner and the mode of the folder at which it is mounted. So the image has the folders at
-# which compose files for other images mount theirs, or to which their scripts write. Every user may write to them,
-# because such files and some platforms choose another user id, and a container has only one user. Those images
-# run commands in /, so the link `opt` in the working directory serves paths such as ./opt/kafka/bin.
+# A new volume inherits the owner and mode of its mount point, so the image contains the directories that
+# Compose files for other images mount or write to. They are writable by all users, because those files and
+# some platforms choose a different user id, and a container has only one user. Other images run commands in
+# /, so the `opt` link in the working directory makes paths such as ./opt/kafka/bin work.
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/loggerhead --no-create-home --shell /usr/sbin/nologin loggerhead \
  && mkdir -p /mnt/shared/config /etc/confluent /etc/kafka/docker \
  && for folder in /var/lib/loggerhead /var/lib/kafka /var/lib/kafka/data /bitnami /bitnami/kafka /bitnami/kafka/data \
@@ -43,8 +43,8 @@ COPY --from=build /build/node_modules /opt/loggerhead/node_modules
 COPY --from=build /build/dist /opt/loggerhead/dist
 COPY docker/server.properties /etc/loggerhead/
 COPY docker/entrypoint docker/health docker/kafka-tool docker/settings /opt/loggerhead/docker/
-# These scripts and tools have the same paths as in other images for Kafka. Software that was made for those
-# images can therefore use this image too.
+# These scripts and tools have the same paths as in other Kafka images, so software written for those images
+# works with this one.
 COPY docker/run /etc/kafka/docker/run
 COPY --chown=10001:0 docker/confluent /etc/confluent/docker
 # Health checks for Confluent's image expect that sh is bash, for example in `echo > /dev/tcp/localhost/9092`.

@@ -3,10 +3,10 @@
 # Programs on this machine connect to localhost:9092, localhost:9093 or localhost:9094. Other containers of
 # the Compose project connect to kafka-1:19092, kafka-2:19092 or kafka-3:19092. The schema registry is on
 # localhost:8081, and on port 8081 of each broker. The console is at http://localhost:9644. The ports are not
-# published to other machines, because the brokers have no authentication for clients.
+# published to other machines, because the brokers do not authenticate clients.
 #
-# The brokers recognize each other by a secret. Set LOGGERHEAD_CLUSTER_SECRET to your own one if programs that
-# you do not trust can reach the network of the project.
+# The brokers authenticate each other with a shared secret. Set your own LOGGERHEAD_CLUSTER_SECRET if
+# untrusted programs can reach the project's network.
 #
 # With `--profile dashboards`, Grafana shows the cluster at http://localhost:3000 (user admin, password admin).
 # Only this machine can reach it.

@@ -4,7 +4,7 @@
 # loggerhead:19092. The schema registry is on port 8081 of the same hosts. The ports are not published to
 # other machines, because the broker has no authentication.
 #
-# Add `-f docker/compose.kv.yaml` to serve clients of etcd on port 2379.
+# Add `-f docker/compose.kv.yaml` to serve etcd clients on port 2379.
 name: loggerhead
 
 services:

@@ -41,53 +41,48 @@ const ofBroker = (query: string) => ({ '{{instance}}': query })
 const cluster: Dashboard = {
   title: 'Cluster',
   panels: [
-    number('Brokers', 'Brokers that answer Prometheus.', 'sum(up)'),
+    number('Brokers', 'Brokers that Prometheus can scrape.', 'sum(up)'),
     number(
       'Controllers',
-      'A cluster has exactly one. For a moment there is none, while another broker takes over.',
+      'A healthy cluster has exactly one. During a failover there is briefly none.',
       'sum(kafka_controller_kafkacontroller_activecontrollercount)',
       exactlyOne,
     ),
     number(
       'Partitions without a leader',
-      'Clients can neither write nor read them.',
+      'Clients can neither produce to them nor consume from them.',
       'max(kafka_controller_kafkacontroller_offlinepartitionscount)',
       red(1),
     ),
     number(
-      'Partitions that refuse writes',
-      'Fewer replicas are in sync than min.insync.replicas demands.',
+      'Partitions rejecting writes',
+      'They have fewer in-sync replicas than min.insync.replicas.',
       'sum(kafka_server_replicamanager_underminisrpartitioncount)',
       red(1),
     ),
     number(
-      'Partitions that lack replicas',
-      'They work, but one more failure may stop them.',
+      'Under-replicated partitions',
+      'They are available, but one more failure may take them offline.',
       'sum(kafka_server_replicamanager_underreplicatedpartitions)',
       red(1),
     ),
     number(
       'Alerts',
-      'Prometheus says what they are.',
+      'See Prometheus for details.',
       'count(ALERTS{alertstate="firing"}) or vector(0)',
       red(1),
     ),
     graph('Records written', 'By broker.', 'wps', ofBroker(traffic('messagesin', 'topic=""'))),
-    graph(
-      'Bytes written and read',
-      'By clients, without the copies that brokers send to each other.',
-      'Bps',
-      {
-        written: `sum(${traffic('bytesin', 'topic=""')})`,
-        read: `sum(${traffic('bytesout', 'topic=""')})`,
-      },
-    ),
+    graph('Bytes written and read', 'Client traffic only, excluding replication between brokers.', 'Bps', {
+      written: `sum(${traffic('bytesin', 'topic=""')})`,
+      read: `sum(${traffic('bytesout', 'topic=""')})`,
+    }),
     graph('Requests', 'By API.', 'reqps', {
       '{{api}}': sumBy('api', perSecond('loggerhead_requests_total')),
     }),
-    graph('Time to write', 'From the arrival of a Produce request to its answer.', 's', {
-      'half of the requests': writeTime(0.5),
-      '99 of 100 requests': writeTime(0.99),
+    graph('Produce latency', 'From the arrival of a Produce request to its response.', 's', {
+      median: writeTime(0.5),
+      '99th percentile': writeTime(0.99),
     }),
     graph(
       'Leaders',
@@ -95,10 +90,10 @@ const cluster: Dashboard = {
       'short',
       ofBroker('kafka_server_replicamanager_leadercount'),
     ),
-    graph('Connections', 'Of clients, by broker.', 'short', ofBroker('loggerhead_connections')),
+    graph('Connections', 'Client connections, by broker.', 'short', ofBroker('loggerhead_connections')),
     graph(
       'Event loop',
-      'Share of time in which it is busy. A broker near 100 % cannot serve more requests.',
+      'Fraction of time that it is busy. A broker near 100 % cannot serve more requests.',
       'percentunit',
       ofBroker('nodejs_eventloop_utilization'),
     ),
@@ -122,18 +117,23 @@ const topics: Dashboard = {
     graph('Bytes written', 'By topic.', 'Bps', ofTopic(traffic('bytesin', chosenTopic))),
     graph(
       'Bytes read',
-      'By clients, not by other brokers.',
+      'Client traffic only, excluding replication.',
       'Bps',
       ofTopic(traffic('bytesout', chosenTopic)),
     ),
-    graph('Failed requests', 'Refused writes and reads. Clients repeat most of them.', 'reqps', {
+    graph('Failed requests', 'Rejected produce and fetch requests. Clients retry most of them.', 'reqps', {
       '{{topic}} write': sumBy('topic', traffic('failedproducerequests', chosenTopic)),
       '{{topic}} read': sumBy('topic', traffic('failedfetchrequests', chosenTopic)),
     }),
-    graph('Size', 'On the disks of all brokers.', 'bytes', ofTopic(`loggerhead_log_bytes{${chosenTopic}}`)),
+    graph(
+      'Size',
+      'Total on the disks of all brokers.',
+      'bytes',
+      ofTopic(`loggerhead_log_bytes{${chosenTopic}}`),
+    ),
     graph(
       'Offsets',
-      'From the first record to the last one. Compaction leaves gaps, so there may be fewer records.',
+      'From the first record to the last. Compaction leaves gaps, so there may be fewer records.',
       'short',
       ofTopic(
         `kafka_topic_partition_current_offset{${chosenTopic}} - kafka_topic_partition_oldest_offset{${chosenTopic}}`,
@@ -141,7 +141,7 @@ const topics: Dashboard = {
     ),
     graph('Partitions', 'By topic.', 'short', ofTopic(`kafka_topic_partitions{${chosenTopic}}`)),
     graph(
-      'Partitions that lack replicas',
+      'Under-replicated partitions',
       'By topic.',
       'short',
       ofTopic(`kafka_cluster_partition_underreplicated{${chosenTopic}}`),
@@ -171,7 +171,7 @@ const groups: Dashboard = {
     ),
     graph(
       'Speed',
-      'Records that a group commits in a second. It is below 0 when somebody resets the group.',
+      'Records committed per second. The rate is negative when the offsets of a group are reset.',
       'ops',
       ofGroup(`deriv(kafka_consumergroup_current_offset_sum{${chosenGroup}}[$__rate_interval])`),
     ),
@@ -183,11 +183,11 @@ const groups: Dashboard = {
     ),
     graph(
       'Generation',
-      'Each step is a rebalance. Meanwhile, a classic group may read nothing.',
+      'Each step is a rebalance, during which a classic group may stop consuming.',
       'short',
       ofGroup(`loggerhead_group_generation{${chosenGroup}}`),
     ),
-    graph('Lag by topic', 'Shows which topic keeps a group busy.', 'short', {
+    graph('Lag by topic', 'Shows which topic a group is behind on.', 'short', {
       '{{consumergroup}} {{topic}}': sumBy(
         'consumergroup, topic',
         `kafka_consumergroup_lag_sum{${chosenGroup}}`,
@@ -195,23 +195,23 @@ const groups: Dashboard = {
     }),
     graph(
       'Partitions with the most lag',
-      'One partition far above the others has a stuck consumer, or a hot key.',
+      'If one partition is far above the others, look for a stuck consumer or a hot key.',
       'short',
       {
         '{{consumergroup}} {{topic}}-{{partition}}': `topk(10, kafka_consumergroup_lag{${chosenGroup}})`,
       },
     ),
-    graph('Groups by state', 'All groups. One that does not become stable waits for a member.', 'short', {
-      '{{type}} {{state}}': sumBy('type, state', 'loggerhead_groups_by_state'),
-    }),
     graph(
-      'Duration of rebalances',
-      '99 of 100 rebalances of all groups take less than this; 0 if there is none.',
-      's',
+      'Groups by state',
+      'All groups. A group that does not become stable is waiting for a member.',
+      'short',
       {
-        '{{type}}': rebalanceTime(),
+        '{{type}} {{state}}': sumBy('type, state', 'loggerhead_groups_by_state'),
       },
     ),
+    graph('Rebalance duration', '99th percentile across all groups, or 0 if there were no rebalances.', 's', {
+      '{{type}}': rebalanceTime(),
+    }),
   ],
 }
 
@@ -228,18 +228,18 @@ const queues: Dashboard = {
       'short',
       ofGroup(`kafka_consumergroup_lag{${chosenGroup}} and ${age}`),
     ),
-    graph('Age of the oldest unfinished record', 'It grows for as long as a queue is stuck.', 's', {
+    graph('Age of the oldest unfinished record', 'It keeps growing while a queue is stuck.', 's', {
       '{{consumergroup}}': `max by (consumergroup) (${age})`,
     }),
     graph(
       'Deliveries',
-      'Records that workers get in a second, with repetitions.',
+      'Records delivered to workers per second, including redeliveries.',
       'ops',
       ofGroup(perSecond(ofQueue('deliveries_total'))),
     ),
     graph(
       'Acknowledgements',
-      'A released record comes again, and a rejected one does not. A slow job renews its lock.',
+      'A released record is redelivered, and a rejected one is not. A slow job renews its lock.',
       'ops',
       {
         '{{consumergroup}} {{type}}': sumBy(
@@ -248,16 +248,21 @@ const queues: Dashboard = {
         ),
       },
     ),
-    graph('Locked records', 'Records that workers hold now.', 'short', ofGroup(ofQueue('locked_records'))),
+    graph(
+      'Locked records',
+      'Records that workers currently hold.',
+      'short',
+      ofGroup(ofQueue('locked_records')),
+    ),
     graph(
       'Expired locks',
-      'A worker hangs, or needs longer than share.record.lock.duration.ms.',
+      'A worker is hanging, or takes longer than share.record.lock.duration.ms.',
       'ops',
       ofGroup(perSecond(ofQueue('expired_locks_total'))),
     ),
     graph(
-      'Records given up',
-      'Without a dead-letter topic, a record is dropped after its last delivery.',
+      'Abandoned records',
+      'Without a dead-letter topic, a record is dropped after its last delivery attempt.',
       'ops',
       {
         '{{consumergroup}} last delivery failed': sumBy(
@@ -269,7 +274,7 @@ const queues: Dashboard = {
     ),
     graph(
       'Dead letters that cannot be written',
-      'Their records stay in the queue, and stop it when they fill its window.',
+      'Their records stay in the queue, and block it once they fill its window.',
       'short',
       ofGroup(ofQueue('unwritten_dead_letters')),
     ),
@@ -281,42 +286,47 @@ const raft: Dashboard = {
   panels: [
     graph(
       'Controller',
-      'Id of the broker that leads the metadata, as each broker sees it; -1 while it knows none.',
+      'Id of the leader of the metadata quorum, as seen by each broker, or -1 if it knows of none.',
       'short',
       ofBroker('kafka_server_raftmetrics_current_leader'),
     ),
     graph(
       'Term',
-      'Each election of a controller begins a new one.',
+      'Each controller election starts a new epoch.',
       'short',
       ofBroker('kafka_server_raftmetrics_current_epoch'),
     ),
     graph(
       'Elections',
-      'Partitions that a broker has begun to lead, in a second.',
+      'Partition leader elections won per second, by broker.',
       'ops',
       ofBroker(perSecond('kafka_controller_controllerstats_leaderelectionrateandtimems_count')),
     ),
-    graph('Reachable brokers', 'As each broker sees it, without itself.', 'short', {
+    graph('Reachable brokers', 'As seen by each broker, excluding itself.', 'short', {
       '{{instance}}': sumBy('instance', 'loggerhead_peer_up'),
     }),
     graph(
-      'Lag of followers',
-      'Most records of a partition that a reachable follower lacks, by leader.',
+      'Follower lag',
+      'Maximum lag of a reachable follower, in records, by leader.',
       'short',
       ofBroker('kafka_server_replicafetchermanager_maxlag'),
     ),
-    graph('Replicas in sync', 'How often a partition lost one or got one back, in a second.', 'ops', {
-      lost: `sum(${perSecond('kafka_server_replicamanager_isrshrinks_total')})`,
-      'got back': `sum(${perSecond('kafka_server_replicamanager_isrexpands_total')})`,
-    }),
+    graph(
+      'In-sync replica changes',
+      'Replicas that left or rejoined an in-sync replica set, per second.',
+      'ops',
+      {
+        lost: `sum(${perSecond('kafka_server_replicamanager_isrshrinks_total')})`,
+        rejoined: `sum(${perSecond('kafka_server_replicamanager_isrexpands_total')})`,
+      },
+    ),
     graph(
       'Metadata',
-      'End of the metadata log on each broker. A broker whose line is lower has to catch up.',
+      'End of the metadata log on each broker. A lower line means that the broker is catching up.',
       'short',
       ofBroker('kafka_server_raftmetrics_log_end_offset'),
     ),
-    graph('Bytes between brokers', 'Sent by each broker, most of them copies of records.', 'Bps', {
+    graph('Bytes between brokers', 'Sent by each broker, mostly for replication.', 'Bps', {
       '{{instance}}': sumBy('instance', perSecond('loggerhead_peer_sent_bytes_total')),
     }),
   ],
@@ -333,32 +343,32 @@ const storage: Dashboard = {
       'bytes',
       ofDirectory('loggerhead_disk_available_bytes'),
     ),
-    graph('Size of the logs', 'By broker.', 'bytes', {
+    graph('Log size', 'By broker.', 'bytes', {
       '{{instance}}': sumBy('instance', 'loggerhead_log_bytes'),
     }),
     graph(
-      'Time to sync',
-      'Average time until the disk has stored a write. Every acknowledged record waits for it.',
+      'Sync latency',
+      'Average time for the disk to make a write durable. Every acknowledged record waits for this.',
       's',
       ofDirectory(
         `${perSecond('loggerhead_journal_synced_seconds_total')} / ${perSecond('loggerhead_journal_synced_rounds_total')}`,
       ),
     ),
     graph(
-      'Writes to the journal',
-      'The more appends share a write, the fewer writes there are.',
+      'Journal writes',
+      'Appends are batched, so there are usually fewer writes than appends.',
       'wps',
       ofDirectory(perSecond('loggerhead_journal_rounds_total')),
     ),
     graph(
-      'Bytes to the journal',
-      'Every record is written there first, except for large batches.',
+      'Journal throughput',
+      'Every record is written to the journal first, except for large batches.',
       'Bps',
       ofDirectory(perSecond('loggerhead_journal_bytes_total')),
     ),
     graph(
       'Bytes read from disk',
-      'Consumers that are far behind cause them. Newer records are in memory.',
+      'Caused by consumers that are far behind. Recent records are served from memory.',
       'Bps',
       ofBroker(perSecond('kafka_server_kafkaserver_linux_disk_read_bytes')),
     ),
@@ -368,25 +378,25 @@ const storage: Dashboard = {
       'Bps',
       ofBroker(perSecond('loggerhead_retention_bytes_total')),
     ),
-    graph('Bytes in the bucket', 'The history of tiered topics.', 'bytes', {
+    graph('Bytes in the bucket', 'Records of tiered topics in the remote store.', 'bytes', {
       total: 'sum(kafka_server_brokertopicmetrics_remotelogsizebytes{topic=""})',
     }),
     graph(
-      'Wait for uploads',
-      'Age of the oldest records of a tiered topic that are only on the brokers.',
+      'Upload lag',
+      'Age of the oldest records of a tiered topic that have not been uploaded yet.',
       's',
       ofBroker('loggerhead_remote_upload_lag_seconds'),
     ),
-    graph('Traffic with the object store', 'Uploads are put, and reads are get.', 'Bps', {
+    graph('Object store traffic', 'Uploads are labelled put, and reads get.', 'Bps', {
       '{{method}}': sumBy('method', perSecond('loggerhead_remote_traffic_bytes_total')),
     }),
-    graph('Requests to the object store', 'Most stores charge for each one.', 'reqps', {
+    graph('Object store requests', 'Most providers charge per request.', 'reqps', {
       '{{method}}': sumBy('method', perSecond('loggerhead_remote_requests_total')),
       failed: `sum(${perSecond('loggerhead_remote_errors_total')})`,
     }),
     graph(
       'Key-value store',
-      'Share of its quota that is used. At 100 % it refuses writes.',
+      'Fraction of its quota in use. At 100 % it rejects writes.',
       'percentunit',
       ofBroker('loggerhead_kv_bytes / loggerhead_kv_quota_bytes'),
     ),
@@ -398,14 +408,14 @@ const storage: Dashboard = {
     ),
     graph(
       'Oldest lock in a region',
-      'Transactions across regions lock their keys. An old lock holds up reads, writes and watches.',
+      'Cross-region transactions lock their keys. An old lock delays reads, writes and watches.',
       's',
       ofBroker('loggerhead_kv_region_oldest_lock_seconds'),
     ),
-    graph('Splits and merges of regions', 'By result.', 'ops', {
+    graph('Region splits and merges', 'By result.', 'ops', {
       '{{result}}': sumBy('result', perSecond('loggerhead_kv_region_hand_overs_total')),
     }),
-    graph('Requests repeated for regions', 'By reason. Clients see only a delay.', 'ops', {
+    graph('Region request retries', 'By reason. Clients see only a delay.', 'ops', {
       '{{reason}}': sumBy('reason', perSecond('loggerhead_kv_region_retries_total')),
     }),
   ],

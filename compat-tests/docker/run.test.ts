@@ -180,7 +180,7 @@ describeDocker('docker run', () => {
   test.each([
     ['dub template /etc/confluent/docker/kafka.properties.template /etc/kafka/kafka.properties', 0, /^$/],
     ['dub template /own.template /tmp/own', 1, /supports only this form/],
-    ['keytool -importkeystore', 1, /Keep a Java image/],
+    ['keytool -importkeystore', 1, /Use a Java image/],
   ])('runs %s, or says what to do instead', async (line, code, message) => {
     const stderr = expect.stringMatching(message)
     expect(await runContainer({ command: line.split(' ') })).toMatchObject({ code, stderr })

@@ -210,7 +210,7 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
   test('refuses only to shrink while the check cannot log in', async () => {
     const blind = '--set-json=scaleDownCheck.env=[]'
     await expect(kube.upgrade(blind, '--set=replicas=3')).rejects.toThrow('pre-upgrade hooks failed')
-    expect(lastCheck()).toContain('the cluster does not say which brokers it has')
+    expect(lastCheck()).toContain('the brokers could not be listed')
     await kube.upgrade(blind, '--wait=false')
   })
 })

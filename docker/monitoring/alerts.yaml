@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. Each alert says in its summary what is wrong, and in its description what to do.
-# `critical` means that clients get errors or soon will; `warning` can wait for the next morning.
+# Prometheus alert rules. Each summary states the problem, and each description tells you what to do.
+# `critical` means that clients are getting errors or soon will; `warning` can wait until the next morning.
 groups:
   - name: loggerhead
     rules:
@@ -8,10 +8,10 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
-          description: The other brokers do its work. Start it again before a second one fails.
+          summary: "{{ $labels.instance }} is not responding."
+          description: The other brokers have taken over its work. Restart it before a second one fails.
 
-      # If all brokers are down, nobody reports the count.
+      # If all brokers are down, nothing reports the count.
       - alert: NoController
         expr: >-
           (
@@ -22,9 +22,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster has {{ $value }} controllers instead of one.
-          description: A majority of the brokers must run and reach each other. Start those that are down.
+          description: A majority of the brokers must be running and able to reach each other. Start those that are down.
 
-      # A broker that is cut off knows no leaders. Its view counts only if there is no controller.
+      # An isolated broker sees no leaders, so its view is used only if there is no controller.
       - alert: PartitionsWithoutLeader
         expr: >-
           (
@@ -37,15 +37,15 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions can be neither written nor read."
-          description: "`loggerhead cluster health` names them. Start the brokers that have their replicas."
+          summary: "{{ $value }} partitions have no leader and are unavailable."
+          description: "`loggerhead cluster health` lists them. Start the brokers that hold their replicas."
 
       - alert: PartitionsRefuseWrites
         expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions have fewer replicas in sync than min.insync.replicas."
+          summary: "{{ $value }} partitions have fewer in-sync replicas than min.insync.replicas."
           description: Start the brokers that are down.
 
       - alert: ReplicasMissing
@@ -53,8 +53,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} partitions lack replicas."
-          description: "`loggerhead cluster health` says which. A broker is down, or too slow to follow."
+          summary: "{{ $value }} partitions are under-replicated."
+          description: "`loggerhead cluster health` lists them. A broker is down or cannot keep up."
 
       # A broker that is down has its own alert.
       - alert: BrokersSeparated
@@ -62,22 +62,22 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot reach another broker, although both run."
-          description: Check the network between the brokers, and whether they have the same secret.
+          summary: "{{ $labels.instance }} cannot reach another broker, although both are running."
+          description: Check the network between the brokers, and that they use the same cluster secret.
 
       - alert: LogDirectoryOffline
         expr: loggerhead_log_directory_offline == 1
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot use {{ $labels.directory }}."
-          description: The log of the broker has the error of the disk. Repair the disk, and start the broker again.
+          description: See the broker's log for the disk error. Repair the disk, then restart the broker.
 
       - alert: LogDamaged
         expr: loggerhead_logs_damaged > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.instance }} have damaged records."
-          description: "`loggerhead check` names them. Other replicas of these partitions go on without this one."
+          summary: "{{ $value }} partitions on {{ $labels.instance }} contain corrupt records."
+          description: "`loggerhead check` lists them. The other replicas of these partitions continue without this one."
 
       - alert: TieredStorageFails
         expr: loggerhead_remote_problem == 1
@@ -85,7 +85,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has a problem with its bucket."
-          description: "`loggerhead cluster health` says which. Until it is solved, new records may stay on the disk."
+          description: "`loggerhead cluster health` shows the cause. Until it is fixed, new records may stay on local disk."
 
       - alert: HistoryUnreadable
         expr: increase(kafka_server_brokertopicmetrics_remotefetcherrors_total[2m]) > 0
@@ -93,16 +93,16 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot read old records from its bucket."
-          description: "`loggerhead cluster health` says why. `loggerhead remote check` finds missing and damaged objects."
+          description: "`loggerhead cluster health` shows the cause. `loggerhead remote check` finds missing and corrupt objects."
 
-      # A store that is too slow fails no request.
+      # A slow object store causes no failed requests, so it needs an alert of its own.
       - alert: UploadsLag
         expr: loggerhead_remote_upload_lag_seconds > 3600 unless loggerhead_remote_problem == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Records on {{ $labels.instance }} have waited more than an hour for their upload."
-          description: The store or the network is slower than the producers, or a setting delays the uploads.
+          summary: "Records on {{ $labels.instance }} have been waiting more than an hour to be uploaded."
+          description: The object store or the network cannot keep up with the producers, or a setting is delaying uploads.
 
       - alert: DiskFilling
         expr: loggerhead_disk_alert == 1
@@ -116,7 +116,7 @@ groups:
         expr: loggerhead_disk_refusing == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} refuses writes, because {{ $labels.directory }} has no space left."
+          summary: "{{ $labels.instance }} is rejecting writes because {{ $labels.directory }} is out of space."
           description: Consumers can still read. Delete topics, shorten their retention, or add space.
 
       # 26 hours suit a daily schedule.
@@ -125,8 +125,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has had no good backup for {{ $value | humanizeDuration }}."
-          description: Check that its schedule runs. The output of `loggerhead backup` says why it fails.
+          summary: "{{ $labels.instance }} has had no successful backup for {{ $value | humanizeDuration }}."
+          description: Check that the scheduled backup runs, and see the output of `loggerhead backup` for the cause.
 
       - alert: KeyValueStoreFull
         expr: loggerhead_kv_bytes / loggerhead_kv_quota_bytes > 0.9
@@ -136,10 +136,10 @@ groups:
           summary: The key-value store on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota.
           description: Delete keys and compact the history, or raise loggerhead.kv.quota.bytes.
 
-      # The offsets have not moved, although records were waiting two minutes ago. A lag of 1 does not count:
-      # it is the commit marker after the last record of a transaction. A group that began at the end has a
-      # lag where it has never committed. That counts only if it grows. Aborted records do not count either.
-      # Their metric has a gap between the last scrape of a partition's leader and the first one of the next.
+      # Fires if the offsets have not moved although records were waiting two minutes ago. A lag of 1 is
+      # ignored, because it is the commit marker of a transaction. A group that started at the end shows lag
+      # in partitions where it has never committed, so such lag counts only if it grows. Aborted records are
+      # ignored too; their metric has a short gap when the leader of a partition changes.
       - alert: GroupStuck
         expr: >-
           max by (job, consumergroup, topic) (kafka_consumergroup_current_offset_sum)
@@ -159,11 +159,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The group {{ $labels.consumergroup }} has members, but commits nothing in {{ $labels.topic }}.
-          description: There are new records. Its consumers may fail at the same record again and again.
+          summary: The group {{ $labels.consumergroup }} has members but is not committing offsets in {{ $labels.topic }}.
+          description: New records are waiting. Check whether its consumers keep failing on the same record.
 
-      # A queue that works off a backlog has old records too, but its start offset moves.
-      # GROUP.redrive only remembers which dead letters were sent back.
+      # A queue that is working through a backlog also has old records, but its start offset advances.
+      # GROUP.redrive only tracks which dead letters were redriven.
       - alert: QueueStuck
         expr: >-
           max by (job, consumergroup, topic) (
@@ -174,23 +174,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A job of {{ $labels.consumergroup }} in {{ $labels.topic }} is unfinished after {{ $value | humanizeDuration }}.
-          description: The share group has no workers, or the job hangs or fails again and again. Delete the group if nobody needs it.
+          description: The share group has no workers, or the job is hanging or keeps failing. Delete the group if it is no longer needed.
 
       - alert: DeadLettersNotWritten
         expr: sum by (job, consumergroup) (loggerhead_share_group_unwritten_dead_letters) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The share group {{ $labels.consumergroup }} keeps {{ $value }} records whose dead letters cannot be written.
-          description: The log event dead-letter-failed says why. The queue stops when such records fill its window.
+          summary: The share group {{ $labels.consumergroup }} is holding {{ $value }} records whose dead letters cannot be written.
+          description: See the log event dead-letter-failed for the cause. The queue stops once such records fill its window.
 
       - alert: SubscriptionStuck
         expr: max by (job, subscription) (loggerhead_events_push_state{state!~"active|paused"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The subscription {{ $labels.subscription }} has been held up for 15 minutes.
-          description: Usually its sink is down, and loggerhead subscription describe says why. Its events wait only as long as their topic keeps them.
+          summary: The subscription {{ $labels.subscription }} has been stalled for 15 minutes.
+          description: Usually its sink is down. Run `loggerhead subscription describe` for the cause. Undelivered events are kept only for the retention of their topic.
 
       # The count moves with the subscription. increase() would miss a loss that a broker finds as it takes over.
       - alert: SubscriptionLosesRecords
@@ -202,32 +202,32 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Records were deleted before the subscription {{ $labels.subscription }} had delivered them.
-          description: Repair its sink, raise its concurrency, or raise the retention of its topics.
+          description: Fix its sink, increase its concurrency, or extend the retention of its topics.
 
       - alert: BucketEventsLate
         expr: max by (job, bucket) (loggerhead_s3_events_delay_seconds) > 60
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Notifications of the bucket {{ $labels.bucket }} have waited for {{ $value | humanizeDuration }}.
-          description: The log event blob-upkeep-failed of its leader says why. With 100,000 of them, the bucket refuses writes.
+          summary: Notifications of the bucket {{ $labels.bucket }} have been pending for {{ $value | humanizeDuration }}.
+          description: See the log event blob-upkeep-failed on its leader for the cause. At 100,000 pending notifications, the bucket rejects writes.
 
       - alert: SchemasNotWritable
         expr: min by (job) (loggerhead_schemas_writable) == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The schema registry takes no writes.
-          description: The log event schemas-not-writable has the remedy. Producers with a new schema fail until then.
+          summary: The schema registry is rejecting writes.
+          description: See the log event schemas-not-writable for the remedy. Until it is fixed, producers with a new schema fail.
 
-      # No number of days fits here, because such a certificate may last only for one.
+      # There is no threshold in days, because an automatic certificate may be valid for only one day.
       - alert: CertificateNotRenewed
         expr: max by (job, source, problem) (loggerhead_tls_certificate_problem) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: The certificate from {{ $labels.source }} is {{ $labels.problem }}.
-          description: loggerhead certificate list says why. Clients cannot connect by a name without a valid certificate.
+          description: Run `loggerhead certificate list` for the cause. Clients cannot connect to a name that has no valid certificate.
 
       # A short-lived certificate counts only in the last quarter of its life, when its renewal is overdue.
       - alert: CertificateExpiring
@@ -238,17 +238,17 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
-          description: Replace the file, or remove an authority that is no longer used. The broker needs no restart.
+          summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: Replace the file, or remove the CA certificate if it is no longer used. No restart is required.
 
       - alert: CertificateExpired
         expr: loggerhead_tls_file_expiry_timestamp_seconds{store="keystore"} <= time()
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.subject }} in the keystore of {{ $labels.listener }} on {{ $labels.instance }} has expired."
-          description: New connections fail. Replace the file. The broker needs no restart.
+          description: New connections fail. Replace the file; no restart is required.
 
-      # Well-behaved clients reach the limits that are left out, and lose nothing. In the order of the lines:
+      # The excluded limits are harmless for well-behaved clients to reach. In order, they are:
       # a timeout after which a client reconnects, backpressure, caches, and limits that have their own alert.
       - alert: LimitReached
         expr: >-
@@ -263,4 +263,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Clients of {{ $labels.instance }} have reached {{ $labels.limit }}.
-          description: docs/reference/limits.md says what follows, and when to raise it.
+          description: docs/reference/limits.md describes the consequences and when to raise the limit.

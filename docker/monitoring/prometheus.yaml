@@ -1,4 +1,4 @@
-# Watches the three brokers of docker/compose.cluster.yaml.
+# Scrapes the three brokers of docker/compose.cluster.yaml.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: loggerhead
-description: A cluster of Loggerhead, a Kafka broker for people who build on Node
+description: Runs a cluster of Loggerhead, a Kafka broker for people who build on Node
 type: application
 version: 1.0.0-rc.1
 appVersion: 1.0.0-rc.1

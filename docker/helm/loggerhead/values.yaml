@@ -1,42 +1,42 @@
-# docs/guides/kubernetes.md describes how to use the chart.
+# See docs/guides/kubernetes.md for how to use this chart.
 
-# The number of brokers, at least 3. Before you lower it, run `loggerhead cluster remove`.
+# Number of brokers, at least 3. Before you scale down, run `loggerhead cluster remove`.
 replicas: 3
 
 image:
   repository: loggerhead
-  # Empty: the appVersion of the chart.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Settings of the brokers, as in server.properties. They override those of the chart.
+# Broker settings, as in server.properties. They override the chart's own.
 settings: {}
-# More environment variables of the brokers, as in a container. Use them for settings that are secret.
+# Extra environment variables for the brokers, in container syntax. Use them for secret settings.
 env: []
 
-# A Secret whose key `cluster-secret` lets the brokers recognize each other. Empty: the chart makes one.
+# Secret whose `cluster-secret` key the brokers authenticate each other with. If empty, one is generated.
 existingSecret: ""
 
-# Topics, schemas, users, ACLs and quotas that the brokers create at their start; see docs/guides/apply.md.
+# Topics, schemas, users, ACLs and quotas that the brokers create at startup; see docs/guides/apply.md.
 apply:
-  # The file of `loggerhead apply`, as text (--set-file) or as a map. A change restarts the brokers one by one.
+  # The file for `loggerhead apply`, as text (--set-file) or a map. Changes cause a rolling restart.
   declaration: null
-  # The schema files that it refers to: name → text.
+  # Schema files that it references, as a map from file name to content.
   files: {}
-  # A Secret with passwords. Each key becomes the file /etc/loggerhead/passwords/KEY.
+  # Secret with passwords. Each key is mounted as /etc/loggerhead/passwords/KEY.
   existingSecret: ""
 
 tls:
-  # Turns on TLS for all ports, with certificates that the cluster's own authority issues and renews.
+  # Enables TLS on all ports, with certificates that the cluster's own CA issues and renews.
   enabled: false
-  # A Secret with a certificate of yours. It turns on TLS too.
+  # Secret with your own certificate. Setting it also enables TLS.
   existingSecret: ""
-  # The entry with the private key and the certificate, in one PEM file.
+  # Key in that Secret with the private key and the certificate, as one PEM file.
   keystore: tls-combined.pem
-  # The entry with the authority.
+  # Key in that Secret with the CA certificate.
   truststore: ca.crt
-  # A Secret with that entry, for the ServiceMonitor and the hook. Empty: existingSecret.
+  # Secret with the CA certificate, for the ServiceMonitor and the hook. Defaults to existingSecret.
   authoritySecret: ""
 
 schemas:
@@ -44,11 +44,11 @@ schemas:
   enabled: true
 
 console:
-  # Serves the console on the port for metrics. Unset: true, unless networkPolicy.clients keeps clients out.
+  # Serves the console on the metrics port. Defaults to true, unless networkPolicy.clients restricts access.
   enabled: null
 
 kv:
-  # Serves the key-value store to clients of etcd on port 2379.
+  # Serves the key-value store to etcd clients on port 2379.
   enabled: false
 
 events:
@@ -56,7 +56,7 @@ events:
   enabled: false
 
 s3:
-  # Serves Amazon's S3 API on port 9000. Clients need a key: loggerhead s3 key create.
+  # Serves the S3 API on port 9000. Create access keys with `loggerhead s3 key create`.
   enabled: false
 
 volumes:
@@ -67,59 +67,60 @@ files:
   # Serves file systems over NFSv3 on port 2049, always without TLS.
   enabled: false
 
-# Kubernetes does not let an upgrade change these.
+# Kubernetes does not allow these values to change in an upgrade.
 storage:
   size: 20Gi
-  # Empty: the default class.
+  # If empty, the default storage class is used.
   className: ""
 
 backup:
-  # Makes backups with a CronJob. Needs existingClaim.
+  # Takes backups with a CronJob. Requires existingClaim.
   enabled: false
-  # A PersistentVolumeClaim for the backups. For several brokers, it must be ReadWriteMany.
+  # PersistentVolumeClaim for the backups. To back up several brokers, it must be ReadWriteMany.
   existingClaim: ""
   schedule: "0 3 * * *"
-  # The number of good backups of each broker that are kept.
+  # Number of successful backups to keep per broker.
   keep: 7
-  # The brokers to back up. If there are more brokers than replicas, list all.
+  # Brokers to back up. If there are more brokers than replicas of a partition, list all of them.
   brokers: [1]
-  # A path in the claim, or "." for its newest backup. While it is set, Jobs restore it, and no broker runs.
+  # Backup to restore: a path in the claim, or "." for the newest. While it is set, Jobs restore the backup
+  # and no broker runs.
   restore: ""
   resources:
     requests:
       cpu: 100m
       memory: 256Mi
 
-# There is no limit for the CPU, because a throttled broker misses heartbeats.
+# There is no CPU limit, because a throttled broker misses heartbeats.
 resources:
   requests:
     cpu: 500m
     memory: 1Gi
 
-# For clients outside of Kubernetes. Each pod gets a Service, and tells these clients to use POD.DOMAIN:9094.
-# If `settings` has loggerhead.acme.http.port, these Services also forward port 80 to it.
+# Access from outside Kubernetes. Each pod gets a Service and advertises POD.DOMAIN:9094 to external clients.
+# If `settings` contains loggerhead.acme.http.port, these Services also forward port 80 to it.
 external:
-  # Empty: no access from outside.
+  # If empty, external access is disabled.
   domain: ""
   annotations: {}
   loadBalancerSourceRanges: []
 
 scaleDownCheck:
-  # Environment variables with which the check logs in, such as LOGGERHEAD_USER and LOGGERHEAD_PASSWORD.
+  # Environment variables with credentials for the check, such as LOGGERHEAD_USER and LOGGERHEAD_PASSWORD.
   env: []
 
 networkPolicy:
   enabled: false
-  # Who may use the ports for clients, and the port for metrics. The entries are those of `from` in a
-  # NetworkPolicy. Empty: everybody.
+  # Who can reach the client ports and the metrics port, written like `from` in a NetworkPolicy. An empty list
+  # allows everyone.
   clients: []
   monitoring: []
 
-# Needs the Prometheus Operator.
+# Requires the Prometheus Operator.
 serviceMonitor:
   enabled: false
   labels: {}
-  # A Secret with the entries `username` and `password`. With ACLs, Prometheus must log in.
+  # Secret with the keys `username` and `password`. With ACLs, Prometheus must authenticate.
   existingSecret: ""
 
 clusterDomain: cluster.local
@@ -128,7 +129,7 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
-# The user of the image. On OpenShift, set the three ids to null.
+# The image's user. On OpenShift, set all three ids to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001

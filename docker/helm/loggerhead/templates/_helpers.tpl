@@ -2,7 +2,7 @@
 {{- define "loggerhead.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-loggerhead" .Release.Name) (contains "loggerhead" .Release.Name) -}}
 {{- if gt (len $name) 46 -}}
-{{- fail (printf "the name %s has more than 46 characters: choose a shorter name for the release" $name) -}}
+{{- fail (printf "the name %s has more than 46 characters: choose a shorter release name" $name) -}}
 {{- end -}}
 {{- $name -}}
 {{- end -}}

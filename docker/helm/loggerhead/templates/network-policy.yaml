@@ -20,7 +20,7 @@ spec:
     - from: {{ toJson .Values.networkPolicy.monitoring }}
       ports: [{ port: 9644 }]
     {{- with get .Values.settings "loggerhead.acme.http.port" }}
-    # An authority validates from addresses that it does not publish.
+    # An ACME CA validates from addresses that it does not publish.
     - ports: [{ port: {{ . }} }]
     {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- $name := include "loggerhead.name" . -}}
-# Clients begin here, and then connect to the pods by their own names.
+# Clients bootstrap through this Service, then connect to each pod by name.
 apiVersion: v1
 kind: Service
 metadata:

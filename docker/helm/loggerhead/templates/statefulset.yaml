@@ -8,7 +8,7 @@ metadata:
 spec:
   replicas: {{ ternary .Values.replicas 0 (empty .Values.backup.restore) }}
   serviceName: {{ $name }}-pods
-  # The number of a pod is its node.id. To clients of etcd, member 0 would mean nobody.
+  # A pod's ordinal is its node.id. It starts at 1, because etcd clients treat member 0 as "none".
   ordinals:
     start: 1
   # The first broker cannot become ready alone. Updates still go one by one.
