@@ -5,15 +5,21 @@ import { root } from '../support/harness/source-files.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 
-test('each path in docs/reference/deletions.md names a test that exists', () => {
+/** Each line has the first cell of a row of the page, a test file, and words from the name of its test. */
+const tested = read('test/deletions/testdata/deletion-tests.tsv')
+  .trimEnd()
+  .split('\n')
+  .map(line => line.split('\t'))
+
+test('each deletion in docs/reference/deletions.md has a test that exists', () => {
   const tables = read('docs/reference/deletions.md')
     .split('\n\n')
     .filter(block => block.startsWith('| What is deleted'))
-  const untested = tables
-    .flatMap(table => table.split('\n').slice(2))
-    .filter(row => {
-      const [, name, path] = /\| \[([^\]]+)\]\(\.\.\/\.\.\/(\S+\.test\.ts)\) \|$/.exec(row) ?? []
-      return !name || !read(path!).includes(name)
-    })
-  expect([tables.length, untested]).toEqual([3, []])
+  const deletions = tables.flatMap(table => table.split('\n').slice(2)).map(row => row.split('|')[1]!.trim())
+  expect(tables).toHaveLength(3)
+  expect(tested.map(([deletion]) => deletion)).toEqual(deletions)
+  const untested = tested.filter(
+    ([, path, name]) => !name || !path?.endsWith('.test.ts') || !read(path).includes(name),
+  )
+  expect(untested).toEqual([])
 })
