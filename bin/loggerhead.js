@@ -8,7 +8,7 @@ const isOlder = found[0] < wanted[0] || (found[0] === wanted[0] && found[1] < wa
 
 // Bun and Deno report a version of Node too, but it does not say what they support.
 if (isOlder && !process.versions.bun && !process.versions.deno) {
-  console.error(`loggerhead needs Node ${wanted.join('.')} or newer; this is ${process.version}`)
+  console.error(`loggerhead requires Node ${wanted.join('.')} or newer; this is ${process.version}`)
   process.exitCode = 1
 } else {
   run()
@@ -35,9 +35,7 @@ function run() {
     try {
       dist = require('../scripts/current-build.mjs').currentBuild()
     } catch (error) {
-      console.error(
-        `loggerhead: runs the sources, which is slower, because the build failed: ${error.message}`,
-      )
+      console.error(`loggerhead: the build failed, so running from source, which is slower: ${error.message}`)
       return runCommand(source)
     }
   }
@@ -57,9 +55,7 @@ function pinBuild(dist) {
     return true
   } catch (error) {
     console.error(`loggerhead: the installation in ${dist} is incomplete: ${error.message.split('\n')[0]}`)
-    console.error(
-      'Install the package again. If you pack it yourself, use `npm pack --ignore-scripts=false`.',
-    )
+    console.error('Reinstall the package. If you pack it yourself, use `npm pack --ignore-scripts=false`.')
     process.exitCode = 1
     return false
   }

@@ -17,7 +17,7 @@ test.skipIf(goMissing)(
     const nodeId = ((await cluster.controller()) % 3) + 1
     const url = `http://127.0.0.1:${cluster.portsOf(nodeId).http}`
     const cli = (...words: string[]) => runCommand(['certificate', ...words, '--http-url', url])
-    expect((await cli('list')).lines.join('\n')).toContain(`${BLOCKED} is left out: `)
+    expect((await cli('list')).lines.join('\n')).toContain(`${BLOCKED} is not included: `)
     expect(await (await fetch(`${url}/metrics`)).text()).toContain('{source="acme",problem="incomplete"} 1')
 
     const { code, notes, lines } = await cli('renew', '--json')

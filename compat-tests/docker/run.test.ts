@@ -160,7 +160,10 @@ describeDocker('docker run', () => {
       folders.push(folder)
       await chmod(folder, 0o555)
       const { code, stderr } = await runContainer({ options: ['-v', `${folder}:${path}`] })
-      expect([code, stderr]).toEqual([1, expect.stringMatching(`no permission for ${path}.*chown -R 10001`)])
+      expect([code, stderr]).toEqual([
+        1,
+        expect.stringMatching(`permission denied for ${path}.*chown -R 10001`),
+      ])
     },
   )
 

@@ -70,7 +70,9 @@ export class BrokerDeclaration implements DeclaredAccess, DeclaredTopics {
     this.#topics = new Map(topics.map(topic => [topic.name, topic]))
     this.lowered = excessive.map(({ name, replicas }) => ({
       place: replicas!.place,
-      message: `topic ${name} gets ${replicasMax} of ${replicas!.value} replicas, because there are no more brokers`,
+      message:
+        `topic ${name} gets only ${replicasMax} of ${replicas!.value} replicas, because there are not ` +
+        'enough brokers',
     }))
   }
 

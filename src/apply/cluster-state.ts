@@ -86,7 +86,7 @@ async function blaming<T>(
     return await request()
   } catch (error) {
     const isDenied = right && error instanceof KafkaError && error.error.endsWith('_AUTHORIZATION_FAILED')
-    const reason = isDenied ? `this needs the right ${right} (${error.error})` : findRefusal(error)
+    const reason = isDenied ? `missing permission: ${right} (${error.error})` : findRefusal(error)
     throw reason === undefined ? error : new ApplyRefusedError([{ place, message: `${what}: ${reason}` }])
   }
 }

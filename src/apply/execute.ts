@@ -131,7 +131,7 @@ async function send(target: ApplyTarget, batch: ApplyStep[], validateOnly: boole
 async function requireAlterCluster(client: KafkaClient): Promise<Errors> {
   const response = await client.ask(DescribeCluster, { includeClusterAuthorizedOperations: true })
   if (response.clusterAuthorizedOperations & (1 << AclOperation.ALTER)) return []
-  throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'this needs the right ALTER on the cluster')
+  throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'missing permission: ALTER on the cluster')
 }
 
 /** Returns whether a step might succeed later, when more brokers run or a leader has been elected. */

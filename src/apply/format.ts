@@ -67,7 +67,7 @@ function count(digitsMax: number) {
   )
 }
 
-const text = v.pipe(v.string('must be text'), v.minLength(1, 'must not be empty'))
+const text = v.pipe(v.string('must be a string'), v.minLength(1, 'must not be empty'))
 const name = v.union([text, v.number()], 'must be a name')
 const names = oneOrMore(name, 'a name')
 const scalar = v.union([v.string(), v.number(), v.boolean()])
@@ -81,9 +81,12 @@ const operations = oneOrMore(
 )
 
 const schema = mapping({
-  file: optional(text, 'The file with the schema, relative to this file.'),
-  text: optional(text, 'The schema itself, instead of a file.'),
-  type: optional(oneOf(['avro', 'json', 'protobuf']), 'The format. Default: by .avsc, .json or .proto.'),
+  file: optional(text, 'Path to the schema file, relative to this file.'),
+  text: optional(text, 'An inline schema, instead of a file.'),
+  type: optional(
+    oneOf(['avro', 'json', 'protobuf']),
+    'The schema format. Default: inferred from the extension .avsc, .json or .proto.',
+  ),
   compatibility: optional(oneOf(COMPATIBILITY_LEVELS), 'The compatibility level of the subject.'),
 })
 
@@ -110,25 +113,25 @@ const user = mapping({
 })
 
 const acl = mapping({
-  principal: v.pipe(names, v.description("Users, such as app or User:app. '*' means everyone.")),
+  principal: v.pipe(names, v.description("Users, such as app or User:app. '*' matches all users.")),
   allow: optional(operations, 'The operations to allow.'),
   deny: optional(operations, 'The operations to deny.'),
-  topic: optional(names, "Topics. A trailing * makes a prefix, and '*' means all."),
-  group: optional(names, "Groups. A trailing * makes a prefix, and '*' means all."),
-  transactionalId: optional(names, "Transactional ids. A trailing * makes a prefix, and '*' means all."),
+  topic: optional(names, "Topics. A trailing * matches a prefix, and '*' matches all."),
+  group: optional(names, "Groups. A trailing * matches a prefix, and '*' matches all."),
+  transactionalId: optional(names, "Transactional ids. A trailing * matches a prefix, and '*' matches all."),
   cluster: optional(v.union([v.literal(true), v.literal('true')], 'must be true'), 'The cluster itself.'),
-  host: optional(oneOrMore(text, 'an address'), 'IP addresses or ranges of clients. Default: all.'),
+  host: optional(oneOrMore(text, 'an address'), 'Client IP addresses or CIDR ranges. Default: all.'),
 })
 
 const quota = mapping({
   user: optional(name, 'A user, or <default>.'),
   clientId: optional(name, 'A client id, or <default>.'),
   ip: optional(text, 'An IP address, or <default>.'),
-  producer_byte_rate: optional(amount, 'Bytes per second and broker, such as 10MiB.'),
-  consumer_byte_rate: optional(amount, 'Bytes per second and broker, such as 10MiB.'),
-  request_percentage: optional(amount, "The share of a broker's time, in percent."),
-  controller_mutation_rate: optional(amount, 'Partitions that are created or deleted per second.'),
-  connection_creation_rate: optional(amount, 'New connections per second. Only for an ip.'),
+  producer_byte_rate: optional(amount, 'Bytes per second per broker, such as 10MiB.'),
+  consumer_byte_rate: optional(amount, 'Bytes per second per broker, such as 10MiB.'),
+  request_percentage: optional(amount, "The percentage of a broker's request processing time."),
+  controller_mutation_rate: optional(amount, 'Partitions created or deleted per second.'),
+  connection_creation_rate: optional(amount, 'New connections per second. Applies only to an ip.'),
 })
 
 const NAMED_SECTIONS = { topics: v.nullable(topic), groups: group, users: user }
@@ -136,8 +139,8 @@ const NAMED_SECTIONS = { topics: v.nullable(topic), groups: group, users: user }
 export const declarationFormat = mapping({
   topics: optional(v.nullable(named(NAMED_SECTIONS.topics)), 'Topics, by name.'),
   groups: optional(v.nullable(named(group)), 'Settings of consumer, share and streams groups, by group id.'),
-  users: optional(v.nullable(named(user)), 'Users who log in with a password, by name.'),
-  acls: optional(v.nullable(v.array(acl, 'must be a list')), 'Access rules.'),
+  users: optional(v.nullable(named(user)), 'Users who authenticate with a password, by name.'),
+  acls: optional(v.nullable(v.array(acl, 'must be a list')), 'Access control lists (ACLs).'),
   quotas: optional(v.nullable(v.array(quota, 'must be a list')), 'Client quotas.'),
 })
 

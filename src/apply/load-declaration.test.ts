@@ -50,7 +50,7 @@ test('reads passwords, and only notes why one is missing', async () => {
   expect((await load(text, { secret: ' pass word\r\n' })).users.map(({ password }) => password)).toEqual([
     'hunter2',
     ' pass word',
-    { place: '/etc/c.yaml:4:9', message: 'user u2 has no password: set the variable EMPTY' },
+    { place: '/etc/c.yaml:4:9', message: 'user u2 has no password: set the environment variable EMPTY' },
     { place: '/etc/c.yaml:5:9', message: 'user u3 has no password: /etc/none cannot be read (ENOENT)' },
   ])
 })
@@ -71,25 +71,31 @@ test.each([
   ['topics:\n  a:\n    partitions: !!int 3', '3:17: tags are not supported'],
   ['topics:\n  a b:', '2:3: topic a b: a topic name can contain only'],
   ['topics:\n  a.b:\n  a_b:', '3:3: topic a_b collides with a.b'],
-  ['topics:\n  __kv:', '2:3: topic __kv: names that begin with __ are reserved'],
-  ['topics:\n  a: &a { <<: *a }', '2:15: this alias has no anchor before it'],
+  ['topics:\n  __kv:', '2:3: topic __kv: names that start with __ are reserved'],
+  ['topics:\n  a: &a { <<: *a }', '2:15: this alias has no preceding anchor'],
   ['topics:\n  a:\n    config: { retention.ms: 1GiB }', '3:15: retention.ms=1GiB: must be milliseconds'],
   ['topics:\n  a:\n    schemas: { key: { file: a.avsc } }', '3:16: /etc/a.avsc cannot be read (ENOENT)'],
-  ['topics:\n  a:\n    schemas: { key: { text: x } }', '3:16: a schema needs a type'],
+  ['topics:\n  a:\n    schemas: { key: { text: x } }', '3:16: a schema requires a type'],
   ['topics:\n  a:\n    schemas: { key: { text: \'"strin"\', type: avro } }', '3:16: the schema: '],
-  ['users:\n  a: { password: {} }', '2:8: a password needs either env or file'],
+  ['users:\n  a: { password: {} }', '2:8: a password requires either env or file'],
   ['acls:\n  - { allow: read, topic: a }', '2:5: acls.0.principal is required'],
   ['acls:\n  - { principal: a, allow: [reed], topic: a }', '2:21: acls.0.allow must be one of all, read'],
-  ['acls:\n  - { principal: a, allow: read }', '2:5: an ACL needs a topic'],
+  ['acls:\n  - { principal: a, allow: read }', '2:5: an ACL requires a topic'],
   [
     'acls:\n  - { principal: a, allow: read, deny: write, topic: a }',
-    '2:5: an ACL needs either allow or deny',
+    '2:5: an ACL requires either allow or deny',
   ],
   ['acls:\n  - { principal: a, deny: read, topic: a.*.b }', '2:5: a.*.b: * is only supported at the end'],
   ['acls:\n  - { principal: a, deny: read, topic: a, host: pc }', '2:43: pc must be an IP address'],
-  ['acls:\n  - principal: a\n    topic: *', "3:12: an alias needs a name; to mean all resources, write '*'"],
-  ['quotas:\n  - { user: a, producer_byte_rate: fast }', '2:16: producer_byte_rate must be a number above 0'],
-  ["quotas:\n  - { user: '*', request_percentage: 1 }", '2:5: quotas have no wildcards'],
+  [
+    'acls:\n  - principal: a\n    topic: *',
+    "3:12: an alias requires a name; to match all resources, write '*'",
+  ],
+  [
+    'quotas:\n  - { user: a, producer_byte_rate: fast }',
+    '2:16: producer_byte_rate must be a number greater than 0',
+  ],
+  ["quotas:\n  - { user: '*', request_percentage: 1 }", '2:5: quotas do not support wildcards'],
   ['quotas:\n  - &q { user: a, request_percentage: 1 }\n  - *q', '3:5: user=a is declared twice'],
 ])('names the line of the problem in %j', async (text, problem) => {
   await expect(load(text)).rejects.toThrow(`/etc/c.yaml:${problem}`)

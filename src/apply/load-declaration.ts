@@ -120,7 +120,7 @@ class DeclarationLoader {
 
   #topic(name: string, written: WrittenTopic): DeclaredTopic {
     const path = ['topics', name]
-    const problem = name.startsWith('__') ? 'names that begin with __ are reserved' : validateTopicName(name)
+    const problem = name.startsWith('__') ? 'names that start with __ are reserved' : validateTopicName(name)
     if (problem) this.#report(path, `topic ${name}: ${problem}`)
     // Brokers validate each new topic only against those that exist.
     const twin = ensureEntry(this.#topicNames, name.replaceAll('.', '_'), () => name)
@@ -153,9 +153,13 @@ class DeclarationLoader {
     const { file, text, compatibility } = written
     const name = `${topic}-${part}`
     if ((file === undefined) === (text === undefined))
-      return this.#report(path, 'a schema needs file or text')
+      return this.#report(path, 'a schema requires file or text')
     const type = (written.type?.toUpperCase() as SchemaType | undefined) ?? schemaTypeOf(file ?? '')
-    if (!type) return this.#report(path, 'a schema needs a type, or a file named .avsc, .json or .proto')
+    if (!type)
+      return this.#report(
+        path,
+        'a schema requires a type, or a file with the extension .avsc, .json or .proto',
+      )
     const { disk } = this.#inputs
     const main = this.#resolve(file ?? name)
     const read = async (one: string) => (one === main && text !== undefined ? text : readText(disk, one))
@@ -173,16 +177,16 @@ class DeclarationLoader {
   async #user(name: string, { env, file }: Section<'users'>[string]['password']): Promise<DeclaredUser> {
     const path = ['users', name]
     if (name === '' || name.length > USER_NAME_LENGTH_MAX)
-      this.#report(path, `the name of a user must have 1 to ${USER_NAME_LENGTH_MAX} characters`)
+      this.#report(path, `a user name must be 1 to ${USER_NAME_LENGTH_MAX} characters long`)
     if ((env === undefined) === (file === undefined))
-      this.#report([...path, 'password'], 'a password needs either env or file')
+      this.#report([...path, 'password'], 'a password requires either env or file')
     const missing = (reason: string) => ({
       place: this.#source.placeOf([...path, 'password']),
       message: `user ${name} has no password: ${reason}`,
     })
     const password =
       file === undefined
-        ? this.#inputs.env[env!] || missing(`set the variable ${env}`)
+        ? this.#inputs.env[env!] || missing(`set the environment variable ${env}`)
         : await readText(this.#inputs.disk, this.#resolve(file)).then(
             text => text.replace(/\r?\n$/, '') || missing(`${file} is empty`),
             error => missing(`${file} ${whyUnreadable(error)}`),
@@ -198,9 +202,9 @@ class DeclarationLoader {
     )
     if (written.cluster) resources.push(patternOf(ResourceType.CLUSTER, CLUSTER_NAME))
     if ((allow === undefined) === (deny === undefined))
-      return this.#report(path, 'an ACL needs either allow or deny, with its operations')
+      return this.#report(path, 'an ACL requires either allow or deny, with its operations')
     if (resources.length === 0)
-      return this.#report(path, 'an ACL needs a topic, a group, a transactionalId, or cluster: true')
+      return this.#report(path, 'an ACL requires a topic, a group, a transactionalId, or cluster: true')
     const inner = resources.find(({ resourceName }) => resourceName !== '*' && resourceName.includes('*'))
     if (inner) return this.#report(path, `${inner.resourceName}: * is only supported at the end of a name`)
     const hostName = listOf(host).find(one => one !== '*' && ipPrefixOf(one) === undefined)
@@ -235,13 +239,14 @@ class DeclarationLoader {
       const values = new Map<string, number>()
       for (const [key, limit] of Object.entries(limits)) {
         const value = Number(this.#withoutUnit([...path, key], key, String(limit)))
-        if (!(value > 0 && value < Infinity)) this.#report([...path, key], `${key} must be a number above 0`)
+        if (!(value > 0 && value < Infinity))
+          this.#report([...path, key], `${key} must be a number greater than 0`)
         values.set(key, value)
       }
-      if (entity.length === 0) this.#report(path, 'a quota needs a user, a clientId or an ip')
+      if (entity.length === 0) this.#report(path, 'a quota requires a user, a clientId or an ip')
       else if (entity.some(({ name }) => name === '*'))
-        this.#report(path, `quotas have no wildcards: for the default, write ${DEFAULT_ENTITY}`)
-      else if (values.size === 0) this.#report(path, 'a quota needs a limit, such as producer_byte_rate')
+        this.#report(path, `quotas do not support wildcards: use ${DEFAULT_ENTITY} for the default quota`)
+      else if (values.size === 0) this.#report(path, 'a quota requires a limit, such as producer_byte_rate')
       else if (seen.has(entityName(entity))) this.#report(path, `${entityName(entity)} is declared twice`)
       seen.add(entityName(entity))
       return { entity, place: this.#source.placeOf(path), values }

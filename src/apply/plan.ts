@@ -118,7 +118,7 @@ export function planChanges(declaration: Declaration, state: ClusterState): Appl
 function warningsOf({ name, place }: DeclaredSubject, { verdicts, latestVersion }: PresentSubject) {
   const { version } = verdicts.at(-1)!
   if (version === null || version === latestVersion) return []
-  const message = `this schema is version ${version} of subject ${name}, but clients that ask for the latest one get version ${latestVersion}`
+  const message = `this schema is version ${version} of subject ${name}, but the latest is ${latestVersion}`
   return [{ place, message }]
 }
 
@@ -144,7 +144,7 @@ function growthOf({ name, partitions }: DeclaredTopic, present: PresentTopic): A
   if (!partitions || partitions.value <= present.partitions) return []
   const { value, place } = partitions
   const description = `add partitions to topic ${name}: ${present.partitions} → ${value}`
-  const risks = ['keys move to other partitions, which breaks their order, and this cannot be undone']
+  const risks = ['keys will map to different partitions, which breaks their ordering and cannot be undone']
   return [{ action: 'add-partitions', partitions: value, name, place, description, isCreation: false, risks }]
 }
 
@@ -158,7 +158,10 @@ function conflictsOf({ name, partitions, replicas }: DeclaredTopic, present: Pre
   if (replicas && replicas.value !== present.replicas)
     conflicts.push({
       place: replicas.place,
-      message: `topic ${name} has the replication factor ${present.replicas}, and apply moves no replicas: omit replicas to accept any factor, or first run loggerhead cluster balance --replicas ${replicas.value} with at least that many brokers`,
+      message:
+        `topic ${name} has replication factor ${present.replicas}, and apply does not move replicas: omit ` +
+        'replicas to accept any factor, or first run loggerhead cluster balance --replicas ' +
+        `${replicas.value} with at least that many brokers`,
     })
   return conflicts
 }

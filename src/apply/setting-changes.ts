@@ -56,14 +56,14 @@ const LIMITS: Readonly<Record<string, string>> = {
 /** The switches of a topic that must not get a certain value without consent. */
 const SWITCHES: Readonly<Record<string, readonly [value: string, consequence: string]>> = {
   'remote.storage.enable': ['false', 'the records in the object store are deleted'],
-  'unclean.leader.election.enable': ['true', 'a replica that lacks records can become the leader'],
+  'unclean.leader.election.enable': ['true', 'an out-of-sync replica can become the leader'],
 }
 
 /** Returns what can be lost if a setting of a topic changes, or undefined if the change is harmless. */
 export function findRisk(name: string, before: ReadSetting, after: ReadSetting): string | undefined {
   const [from, to] = [before(name), after(name)!]
   if (from !== undefined && isSameValue('topic', name, from, to)) return undefined
-  if (name === 'cleanup.policy') return 'another cleanup policy can delete records that the old one keeps'
+  if (name === 'cleanup.policy') return 'the new cleanup policy can delete records that the old one keeps'
   if (Object.hasOwn(SWITCHES, name)) {
     const [value, consequence] = SWITCHES[name]!
     return isSameValue('topic', name, to, value) ? consequence : undefined

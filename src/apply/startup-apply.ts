@@ -48,7 +48,7 @@ export class StartupApply {
   }
 
   health(): HealthCheck[] {
-    const reason = this.#problem ?? (this.#isReady ? undefined : 'what is declared is being created')
+    const reason = this.#problem ?? (this.#isReady ? undefined : 'the declared resources are being created')
     return [{ name: 'apply', ok: this.#isReady, ...(reason && { reason }) }]
   }
 
@@ -65,7 +65,7 @@ export class StartupApply {
     // A request can hang while a broker is absent, so this does not wait for the end of an attempt.
     const watch = tasks.start('apply-readiness', { everyMs: BACKOFF.minMs, signal }, () => {
       if (!this.#isReady && clock.mono() >= patienceEnd && (this.#problem || lacksBroker(context))) {
-        this.#problem ??= 'what is declared waits for absent brokers'
+        this.#problem ??= 'the declared resources are waiting for unavailable brokers'
         context.logger.warn({ event: 'apply-deferred' }, `continuing in the background: ${this.#problem}`)
         this.#becomeReady()
       }
@@ -95,7 +95,7 @@ export class StartupApply {
       const isRefused = error instanceof ApplyRefusedError
       this.#problem = isRefused
         ? summarize(error.problems)
-        : `what is declared cannot be created yet: ${error}`
+        : `the declared resources cannot be created yet: ${error}`
       if (!isRefused) return false
       if (!this.#isReady && cluster.metadata.partitionCount === 0) {
         this.close()
@@ -135,7 +135,8 @@ export class StartupApply {
     if (differences.length > 0)
       logger.warn(
         { event: 'apply-skipped', count: differences.length },
-        `a start changes nothing that exists, and creates users and ACLs only in a new cluster. Run loggerhead apply for: ${summarize(differences)}`,
+        'startup does not modify existing resources, and creates users and ACLs only in a new cluster. Run ' +
+          `loggerhead apply to make these changes: ${summarize(differences)}`,
       )
     if (report.conflicts.length > 0) logger.warn({ event: 'apply-notice' }, summarize(report.conflicts))
   }

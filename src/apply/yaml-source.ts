@@ -46,7 +46,7 @@ export function parseYaml(text: string, file: string): DeclarationSource {
 
 const SYNTAX_ADVICE: Readonly<Record<string, string>> = {
   MULTIPLE_DOCS: 'the file must contain one YAML document: remove this separator',
-  BAD_ALIAS: "an alias needs a name; to mean all resources, write '*' in quotes",
+  BAD_ALIAS: "an alias requires a name; to match all resources, write '*' in quotes",
   TAG_RESOLVE_FAILED: 'tags are not supported: remove this one, or put the value in quotes',
 }
 
@@ -64,8 +64,7 @@ class NodeReader {
     if (node === null) return null
     if (isAlias(node)) {
       const anchor = this.#anchors.get(node.source)
-      if (!anchor)
-        this.#refuse(node, 'this alias has no anchor before it; text that begins with * needs quotes')
+      if (!anchor) this.#refuse(node, 'this alias has no preceding anchor; quote strings that start with *')
       this.#count += anchor.count
       if (this.#count > VALUES_MAX) this.#refuse(node, `aliases expand to more than ${VALUES_MAX} values`)
       return anchor.value
@@ -106,7 +105,7 @@ class NodeReader {
     const written = new Set<string>()
     for (const { key, value: node } of items) {
       const name = this.read(key)
-      if (typeof name !== 'string') this.#refuse(key, 'a key must be text')
+      if (typeof name !== 'string') this.#refuse(key, 'a key must be a string')
       if (written.has(name)) this.#refuse(key, `${name} is declared twice`)
       written.add(name)
       const value = this.read(node)
@@ -116,7 +115,7 @@ class NodeReader {
         continue
       }
       for (const merged of [value].flat()) {
-        if (!isObject(merged)) this.#refuse(key, `${MERGE_KEY} needs a mapping, or a list of mappings`)
+        if (!isObject(merged)) this.#refuse(key, `${MERGE_KEY} requires a mapping, or a list of mappings`)
         for (const [inner, position] of this.#positions.get(merged)!) {
           if (inner in map) continue
           map[inner] = Reflect.get(merged, inner)

@@ -70,7 +70,8 @@ export class BackupRequests {
   check(root: string): void {
     this.#check(root).catch(error => {
       const fields = { event: 'backup-cut', error: String(error) }
-      if (!this.#isClosed) this.#options.logger.limited('backup', fields, `a backup gets no answer: ${error}`)
+      if (!this.#isClosed)
+        this.#options.logger.limited('backup', fields, `cannot respond to a backup request: ${error}`)
     })
   }
 
@@ -104,7 +105,7 @@ export class BackupRequests {
     const isWanted = async () => !this.#isClosed && (await readRequest()) === requestId
     const [what, work] = requestId.startsWith(SNAPSHOT_PREFIX)
       ? ['a snapshot of the key-value store', this.#saveSnapshot(root, isWanted).then(() => ({}))]
-      : ['a cut', this.#takeCut(pinned).then(cut => ({ cut }))]
+      : ['a consistent cut', this.#takeCut(pinned).then(cut => ({ cut }))]
     const answer = await work.catch(error => ({
       error: `the broker cannot provide ${what}: ${error.message}`,
     }))
@@ -124,9 +125,9 @@ export class BackupRequests {
     const file = await disk.open(`${root}/${SNAPSHOT_FILE}`, { mode: 'create' })
     let position = 0
     const write = async (blob: Buffer, remainingBytes: number) => {
-      if (!(await isWanted())) throw new Error('the request is withdrawn')
+      if (!(await isWanted())) throw new Error('the request was withdrawn')
       if (position === 0 && 2 * remainingBytes > (await disk.space(root)).availableBytes)
-        throw new Error(`it would take more than half of the free space in ${root}`)
+        throw new Error(`it would use more than half of the free space in ${root}`)
       await file.write(position, [blob])
       position += blob.length
     }

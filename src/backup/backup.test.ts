@@ -79,7 +79,7 @@ test('a truncated journal fails a check and a backup, until a repair keeps what 
 test('the target must be an empty folder outside the data folder', async () => {
   const one = await openFolder()
   await replaceFile(one.disk, `${ROOT}/other`, Buffer.from('mine'))
-  await expect(backUpOf(one, { to: `${ROOT}/backup` })).rejects.toThrow(/is in the data folder/)
+  await expect(backUpOf(one, { to: `${ROOT}/backup` })).rejects.toThrow(/is inside the data directory/)
   await one.disk.makeDirectory('/mine')
   await replaceFile(one.disk, '/mine/diary', Buffer.from('dear'))
   await expect(backUpOf(one, { to: '/mine' })).rejects.toThrow(/is not empty/)

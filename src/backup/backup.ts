@@ -140,9 +140,11 @@ export async function backUp(options: BackupOptions): Promise<BackupResult> {
   }
   for (const directory of directories) await finish(options, directory, done)
   if (!done.partitions.some(isFilledMetadata))
-    done.flaws.push('it has no metadata: the broker has not joined its cluster yet, or has further log.dirs')
+    done.flaws.push(
+      'it contains no metadata: the broker has not joined its cluster yet, or has additional log.dirs',
+    )
   else if (options.requiresRunningMember && done.brokers > 1 && !wasRunning)
-    done.flaws.push('the broker is stopped, so its replicas may lack records that the cluster has')
+    done.flaws.push('the broker is stopped, so its replicas may be behind the rest of the cluster')
   for (const { to } of directories) {
     await writeManifest(disk, to, manifestOf(done))
     await disk.remove(`${to}/${INCOMPLETE_FILE}`)
@@ -156,7 +158,7 @@ export function manifestOf({ timeMs, flaws, damaged, wasRunning, brokers }: Back
     timeMs,
     // The replicas of a stopped broker may have lagged by different amounts.
     isConsistent: flaws.length === 0 && (wasRunning || brokers === 1),
-    problems: [...damaged.map(({ name }) => `${name} is damaged`), ...flaws],
+    problems: [...damaged.map(({ name }) => `${name} is corrupt`), ...flaws],
   }
 }
 
@@ -169,14 +171,16 @@ async function begin({ disk, from, to }: BackupOptions): Promise<CopiedDirectory
   for (const [i, root] of from.entries()) {
     const identity = await requireIdentity(disk, root)
     if (`${to}/`.startsWith(`${root}/`))
-      throw new DataFolderError(`${to} is in the data folder: choose one outside ${root} for the backup.`)
+      throw new DataFolderError(
+        `${to} is inside the data directory: choose a backup location outside ${root}.`,
+      )
     directories.push({ from: root, to: from.length === 1 ? to : `${to}/${i + 1}`, identity })
   }
   const present = (await disk.exists(to)) ? await disk.list(to) : []
   // A new file system often contains the folder `lost+found`. A target that contains only this folder counts
   // as empty.
   if (present.some(name => name !== 'lost+found'))
-    throw new DataFolderError(`${to} is not empty: choose an empty folder, or a new one, for the backup.`)
+    throw new DataFolderError(`${to} is not empty: choose a new or empty directory for the backup.`)
   for (const { from, to } of directories) {
     await disk.makeDirectory(to)
     await replaceFile(disk, `${to}/${INCOMPLETE_FILE}`, Buffer.from(`A backup of ${from}, not finished.\n`))
@@ -234,7 +238,7 @@ async function copyStopped(work: CopyWork, directories: readonly CopiedDirectory
   const read = () => readIfExists(work.disk, `${directories[0]!.from}/${CHECKPOINT_FILE}`)
   const before = await read()
   await copyFiles(work, directories)
-  return { flaws: before?.equals((await read())!) ? [] : ['the broker has started during the backup'] }
+  return { flaws: before?.equals((await read())!) ? [] : ['the broker started during the backup'] }
 }
 
 async function copyFiles(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<void> {

@@ -66,7 +66,7 @@ export async function findCutPoint(options: CutOptions): Promise<Moment> {
     await withinPause(clock, cluster.metadataLog.whenReplayed(metadataEnd))
     moment = ownMoment(options)
   }).catch(() => [])
-  moment ??= { ...ownMoment(options), flaws: ['this broker lags behind the metadata of the cluster'] }
+  moment ??= { ...ownMoment(options), flaws: ["this broker's metadata is behind the cluster's"] }
   const byPartition = new Map(ends.map(end => [`${end.topicId} ${end.index}`, end]))
   for (const { log, replica } of moment.entries.filter(({ needsLeader }) => needsLeader)) {
     const end = byPartition.get(`${replica.topicId.toString('base64url')} ${replica.partition}`)
@@ -75,7 +75,7 @@ export async function findCutPoint(options: CutOptions): Promise<Moment> {
         endOffset: end.endOffset,
         startOffset: Math.max(end.startOffset, replica.startOffset),
       })
-    else moment.flaws.push(`${log.folder} has no leader that answers`)
+    else moment.flaws.push(`${log.folder} has no reachable leader`)
   }
   return moment
 }
@@ -108,7 +108,10 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
     const isBlank = log.committedEnd === 0 && image.learners.some(one => one.nodeId === nodeId)
     if (!isSettled || isBlank) flaws.push(`${topic}-${index} is being opened, moved or replaced`)
     else if (log.damage && nodesOf(image).length > 1)
-      flaws.push(`${topic}-${index} is damaged here, and lacks what its other replicas have got since`)
+      flaws.push(
+        `${topic}-${index} is corrupt on this broker, and is missing records that its other replicas have ` +
+          'received since',
+      )
   }
   if (closed > 0) flaws.push(`this broker has not opened ${closed} of its replicas yet`)
   return { entries, followedTo: directories.map(({ followedTo }) => followedTo), flaws }

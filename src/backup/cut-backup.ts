@@ -56,10 +56,10 @@ export async function copyCut(
     for (const directory of directories) await writeDirectory(work, directory, cut)
     const isNamed = (id: string) => directories.some(({ identity }) => identity.directoryId === id)
     const leftOut = cut.directories.filter(({ directoryId }) => !isNamed(directoryId))
-    const others = leftOut.map(({ root }) => `the broker also uses ${root}; name all its log.dirs`)
+    const others = leftOut.map(({ root }) => `the broker also uses ${root}; specify all of its log.dirs`)
     return { ...cut, flaws: [...cut.flaws, ...others] }
   }
-  throw new NoCutError(`the data has changed faster than it was copied, ${ROUNDS_MAX} times in a row`)
+  throw new NoCutError(`the data changed faster than it could be copied, ${ROUNDS_MAX} times in a row`)
 }
 
 /** Brings the copies up to a cut. Resolves with false if the files no longer have all of it. */

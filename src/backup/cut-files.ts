@@ -146,9 +146,9 @@ async function request(
   const ask = () =>
     // The broker must be able to read the request of root.
     replaceFile(disk, path, Buffer.from(requestId), { isPublic: true }).catch(error => {
-      const notThis = processUserId() === undefined ? '' : `, not with the user id ${processUserId()}`
+      const notThis = processUserId() === undefined ? '' : `, not as user id ${processUserId()}`
       const remedy = hasCode(error, 'ENOSPC')
-        ? 'make room there'
+        ? 'free some disk space'
         : `run the command as the broker's user${notThis}`
       throw new NoCutError(`${path} cannot be written (${error.code}); ${remedy}`)
     })
@@ -167,7 +167,9 @@ async function request(
   }).catch(error => withdraw().then(() => Promise.reject(error)))
   if (!answer || answer.error) {
     await withdraw()
-    const silence = `the broker has not answered in ${ANSWER_MS / 1_000} s; it starts, hangs, or has an older version`
+    const silence =
+      `the broker did not respond within ${ANSWER_MS / 1_000} s; it is still starting, is hung, or runs an ` +
+      'older version'
     throw new NoCutError(answer?.error ?? silence)
   }
   const release = async () => {

@@ -244,7 +244,7 @@ describe('a broker alone', () => {
       const host = cluster.hosts.get(1)!
       host.disk.fail({ on: ['write'], path: new RegExp(CUT_FILE), times: Infinity, code: 'ENOSPC' })
       const { flaws, partitions } = await backUpHost(host, ROOTS)
-      expect(flaws).toEqual([expect.stringContaining('has not answered')])
+      expect(flaws).toEqual([expect.stringContaining('did not respond')])
       expect(partitions).toContainEqual(expect.objectContaining({ name: 'events-0', endOffset: 1 }))
     }))
 
@@ -445,7 +445,7 @@ describe('a cluster', () => {
       cluster.hosts.get(2)!.kill()
       await cluster.pause(3_000)
       const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
-      expect(flaws).toEqual(['pair-0 has no leader that answers'])
+      expect(flaws).toEqual(['pair-0 has no reachable leader'])
     }, settingsFor(3)))
 
   test('appends go on if the broker that has paused them fails', () =>

@@ -90,7 +90,7 @@ async function* checkBucket(index: KeyValueEngine): AsyncGenerator<string> {
       const version = parseJsonValue<VersionEntry>(value)
       const lack = version.content && (await lackOf(version.content, index))
       const which = version.hasId || letter === 'v' ? ` (version ${versionIdOf(version)})` : ''
-      if (lack) yield `the object ${JSON.stringify(objectNameOf(key))}${which} lacks ${lack}`
+      if (lack) yield `the object ${JSON.stringify(objectNameOf(key))}${which} is missing ${lack}`
     }
 }
 

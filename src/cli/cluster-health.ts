@@ -185,7 +185,7 @@ async function askForProblems(client: KafkaClient, nodeId: number): Promise<Node
   } catch (error) {
     if (!(error instanceof KafkaError || error instanceof ConnectionError)) throw error
     const isRefused = error instanceof KafkaError && error.error === 'CLUSTER_AUTHORIZATION_FAILED'
-    const cause = isRefused ? 'log in as a user who may describe the cluster' : error.message
+    const cause = isRefused ? 'authenticate as a user with DESCRIBE permission on the cluster' : error.message
     const warnings = [{ name: 'checks', reason: `warnings and full disks are not shown: ${cause}` }]
     return [{ nodeId, warnings, full: [], twins: [] }]
   }

@@ -15,11 +15,11 @@ export interface ChangeOptions {
 
 export function withChangeOptions(command: Command): Command {
   return command
-    .option('-s, --set <name=value>', 'set a setting; may be repeated', collectRepeated, [])
+    .option('-s, --set <name=value>', 'change a setting; may be repeated', collectRepeated, [])
     .option('-d, --delete <name>', 'reset a setting to its default; may be repeated', collectRepeated, [])
     .option('--append <name=value>', 'add a value to a list; may be repeated', collectRepeated, [])
     .option('--subtract <name=value>', 'remove a value from a list; may be repeated', collectRepeated, [])
-    .option('--dry', 'check the changes without making them')
+    .option('--dry', 'validate the changes without applying them')
 }
 
 /**
@@ -39,6 +39,6 @@ export function changesFrom(options: ChangeOptions, pairs: readonly string[] = [
     ...withValue('append', options.append, '--append'),
     ...withValue('subtract', options.subtract, '--subtract'),
   ]
-  if (changes.length === 0) throw new UsageError('nothing to change: give name=value, or --delete name')
+  if (changes.length === 0) throw new UsageError('nothing to change: specify name=value, or --delete name')
   return changes
 }

@@ -17,7 +17,7 @@ test.each([
   ['--port', { port: '9193' }],
   ['--host', { host: '0.0.0.0' }],
 ])('%s does not take the login away from the listener of a file', async (flag, options) => {
-  await expect(withLogin(options)).rejects.toThrow(`specifies SASL_PLAINTEXT, but ${flag} replaces`)
+  await expect(withLogin(options)).rejects.toThrow(`specifies SASL_PLAINTEXT, but ${flag} would replace`)
 })
 
 test('--set may replace such a listener, because it names the protocol', async () => {

@@ -39,13 +39,17 @@ export interface ConfigOptions {
 export function withConfigOptions(command: Command): Command {
   return withFolderOptions(command)
     .option('-p, --port <port>', 'listen on this port; 0 for any free port')
-    .option('--host <host>', 'listen on this address; 0.0.0.0 or :: for all, localhost for both loopbacks')
-    .option('--http-port <port>', 'serve health and metrics on this port; 0 for any free port')
-    .option('--enable <services>', `switch on some of ${serviceNames().join(', ')}`, collectServices)
-    .option('--disable <services>', 'switch off some of them, such as kv,schemas', collectServices)
+    .option(
+      '--host <host>',
+      'listen on this address; 0.0.0.0 or :: for all, localhost for both loopback addresses',
+    )
+    .option('--http-port <port>', 'serve health checks and metrics on this port; 0 for any free port')
+    .option('--enable <services>', `enable services: ${serviceNames().join(', ')}`, collectServices)
+    .option('--disable <services>', 'disable services, such as kv,schemas', collectServices)
     .option(
       '--dev',
-      'for development: no syncs to disk, no delay for groups, the event bus, and faults in the console',
+      'development mode: skips fsync and the initial rebalance delay, and enables the event bus and ' +
+        'fault injection in the console',
     )
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent')
 }
@@ -53,13 +57,13 @@ export function withConfigOptions(command: Command): Command {
 /** Explains an argument of a command that has none. `check` and `repair` take their folder in this way. */
 export function withoutFolderArgument(command: Command): Command {
   return command.allowExcessArguments().hook('preAction', ({ args }) => {
-    if (args.length > 0) throw new UsageError(`${args[0]}: name the data folder with --data`)
+    if (args.length > 0) throw new UsageError(`${args[0]}: specify the data directory with --data`)
   })
 }
 
 /** Adds the options that determine where a broker stores its data. */
 export function withFolderOptions(command: Command): Command {
-  return withSettingsOptions(command).option('-d, --data <folder>', 'the data folder')
+  return withSettingsOptions(command).option('-d, --data <dir>', 'the data directory')
 }
 
 export function withSettingsOptions(command: Command): Command {
@@ -70,7 +74,7 @@ export function withSettingsOptions(command: Command): Command {
       collectRepeated,
       [],
     )
-    .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
+    .option('-s, --set <name=value>', 'override a setting; may be repeated', collectSetting, [])
 }
 
 /**
@@ -95,7 +99,8 @@ export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> 
   // The new listener has this name, and so keeps all that the settings say about it.
   if (secured && secured.name !== 'PLAINTEXT')
     throw new UsageError(
-      `${secured.text}, but ${flag} replaces the listeners by one without it: change the address in that setting instead`,
+      `${secured.text}, but ${flag} would replace the listeners with an unsecured one: change the address ` +
+        'in that setting instead',
     )
   return sources
 }
@@ -140,7 +145,7 @@ function flagsOf(options: ConfigOptions): SettingFlag[] {
 /** Returns the settings that `--enable` and `--disable` stand for. */
 export function switchesOf({ enable = [], disable = [] }: ConfigOptions): SettingFlag[] {
   const both = enable.find(name => disable.includes(name))
-  if (both) throw new UsageError(`${both} is in --enable and in --disable: choose one`)
+  if (both) throw new UsageError(`${both} is in both --enable and --disable: choose one`)
   return [
     ...enable.map(name => ({ name: switchOf(name), text: 'true', flag: '--enable' })),
     ...disable.map(name => ({ name: switchOf(name), text: 'false', flag: '--disable' })),

@@ -22,7 +22,7 @@ export async function isConfirmed(
     if (/^\s*y(es)?\s*$/i.test(line)) return true
     break
   }
-  terminal.note(`nothing was changed${terminal.isTyped ? '' : '; add --yes to go on without a question'}`)
+  terminal.note(`nothing was changed${terminal.isTyped ? '' : '; add --yes to proceed without confirmation'}`)
   terminal.exit(1)
   return false
 }
@@ -44,9 +44,12 @@ export interface DeleteOptions {
 
 export function withDeleteOptions(command: Command): Command {
   return command
-    .option('-r, --regex', 'the names are regular expressions; on a terminal, show the matches and ask')
+    .option(
+      '-r, --regex',
+      'treat the names as regular expressions; on a terminal, shows the matches and asks for confirmation',
+    )
     .option('-d, --dry', 'only show what would be deleted')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
 }
 
 /**

@@ -23,13 +23,13 @@ test.each([
   ['scandir', '/a/file', '/a/file'],
 ])('names the file that should be a folder after a failed %s', (syscall, path, file) => {
   const error = Object.assign(new Error(), { code: 'ENOTDIR', syscall, path })
-  expect(cliFailureOf(error).lines).toEqual([`${file} is not a folder: choose another path`])
+  expect(cliFailureOf(error).lines).toEqual([`${file} is not a directory: choose another path`])
 })
 
 test.skipIf(!process.getuid)('names the user id and a remedy if a permission is missing', () => {
   const error = Object.assign(new Error(), { code: 'EACCES', syscall: 'open', path: '/data/.lock' })
   const advice = `user ID ${process.getuid!()}. Grant that user access (chown -R ${process.getuid!()} PATH`
-  expect(cliFailureOf(error).lines).toEqual([expect.stringMatching(/^no permission for .data..lock: /)])
+  expect(cliFailureOf(error).lines).toEqual([expect.stringMatching(/^permission denied for .data..lock: /)])
   expect(cliFailureOf(error).lines[0]).toContain(advice)
   expect(unreadableText(error)).toContain(advice)
 })

@@ -45,11 +45,11 @@ export function cliFailureOf(error: unknown): CliFailure {
   if (error instanceof StoreError) return failed(error.message)
   if (error instanceof UnlockableError) return failed(error.message)
   if (error instanceof LockedError) {
-    return failed(`${error.message}: stop it, or choose another folder`)
+    return failed(`${error.message}: stop it, or choose another directory`)
   }
   if (error instanceof ConnectionError) return failed(connectionAdvice(error))
   if (error instanceof KafkaError) return failed(kafkaText(error))
-  if (error instanceof DecodeError) return failed(`cannot read a response of the broker: ${error.message}`)
+  if (error instanceof DecodeError) return failed(`cannot read a response from the broker: ${error.message}`)
   if (error instanceof LogRefusedError) return failed(error.message)
   if (error instanceof CorruptionError) return failed(`${error.message}: see loggerhead check`)
   const known = isError(error) ? systemAdvice(error as NodeJS.ErrnoException) : undefined
@@ -58,27 +58,27 @@ export function cliFailureOf(error: unknown): CliFailure {
 }
 
 export const UNKNOWN_AUTHORITY_ADVICE =
-  "name its authority with --tls-ca FILE, or with --tls-fingerprint and what loggerhead certificate fingerprint prints on a broker's host"
+  'specify its CA with --tls-ca FILE, or with --tls-fingerprint and the output of loggerhead certificate ' +
+  "fingerprint on a broker's host"
 
 /** Advice for problems with TLS and logins. */
 const securityAdvice: Readonly<Record<string, string>> = {
-  'tls-required':
-    'encrypt the connection with --tls-ca FILE, which names the authority to trust, or with --tls',
-  'login-required': 'name a user with --user, a profile with --profile, or a file with --command-config',
-  'no-tls': 'does this port have TLS? Otherwise leave out --tls and --tls-ca, or choose another port',
+  'tls-required': 'enable TLS with --tls-ca FILE, which specifies the CA to trust, or with --tls',
+  'login-required': 'specify a user with --user, a profile with --profile, or a file with --command-config',
+  'no-tls': 'does this port use TLS? If not, omit --tls and --tls-ca, or choose another port',
   'unknown-authority': UNKNOWN_AUTHORITY_ADVICE,
-  'wrong-name': 'connect to one of these names with --brokers, or correct advertised.listeners of the broker',
-  expired: 'the broker needs a new certificate, unless the clock of this machine is wrong',
-  'refused-certificate': 'show a certificate that the broker trusts with --tls-cert and --tls-key',
-  'tls-missing': 'does this port require TLS? Then encrypt the connection with --tls-ca FILE or --tls',
-  'certificate-doubted': 'does it trust the authority of the certificate in --tls-cert?',
-  'nothing-in-common': 'see ssl.enabled.protocols and ssl.cipher.suites of the broker',
-  'bad-certificate': 'correct --tls-cert and --tls-key, or ssl.keystore.* in the file of --command-config',
+  'wrong-name': "connect to one of these names with --brokers, or correct the broker's advertised.listeners",
+  expired: "the broker needs a new certificate, unless this machine's clock is wrong",
+  'refused-certificate': 'present a certificate that the broker trusts with --tls-cert and --tls-key',
+  'tls-missing': 'does this port require TLS? If so, use --tls-ca FILE or --tls',
+  'certificate-doubted': 'does it trust the CA that issued the certificate in --tls-cert?',
+  'nothing-in-common': "check the broker's ssl.enabled.protocols and ssl.cipher.suites",
+  'bad-certificate': 'correct --tls-cert and --tls-key, or ssl.keystore.* in the --command-config file',
 }
 
 function connectionAdvice({ address, code, message }: ConnectionError): string {
   const broker = formatAddress(address)
-  const other = 'set another address with --brokers or LOGGERHEAD_BROKERS'
+  const other = 'specify another address with --brokers or LOGGERHEAD_BROKERS'
   const advice = securityAdvice[code ?? '']
   if (advice !== undefined) return `${message}: ${advice}`
   switch (code) {
@@ -86,7 +86,10 @@ function connectionAdvice({ address, code, message }: ConnectionError): string {
       return `no broker at ${broker} (connection refused): is one running? Start one with loggerhead start, wait for one with --timeout, or ${other}`
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return `the host name ${address.host} cannot be resolved. If the broker has named this host, correct its advertised.listeners; otherwise ${other}`
+      return (
+        `the host name ${address.host} cannot be resolved. If the broker advertised this host, correct its ` +
+        `advertised.listeners; otherwise ${other}`
+      )
     case 'ETIMEDOUT':
       return `${message}: is this a Kafka port, does a firewall block it, or is the cluster busy? Wait longer with --timeout, or ${other}`
     default:
@@ -102,14 +105,14 @@ const lookUps: Partial<Record<ErrorName, string>> = {
   UNKNOWN_TOPIC_OR_PARTITION: 'loggerhead topic list shows the existing topics',
   TOPIC_ALREADY_EXISTS: 'loggerhead topic describe shows it',
   GROUP_ID_NOT_FOUND: 'loggerhead group list shows the existing groups',
-  SASL_AUTHENTICATION_FAILED: 'check the name and the password',
+  SASL_AUTHENTICATION_FAILED: 'check the user name and password',
   UNSUPPORTED_SASL_MECHANISM: 'choose the mechanism with -X sasl.mechanism=NAME',
   BROKER_ID_NOT_REGISTERED: 'loggerhead cluster info shows the brokers',
-  KAFKA_STORAGE_ERROR: "the broker's log and loggerhead check say why",
-  TOPIC_AUTHORIZATION_FAILED: 'this user lacks a right to the topic; see loggerhead acl create --help',
-  GROUP_AUTHORIZATION_FAILED: 'this user lacks a right to the group; see loggerhead acl create --help',
+  KAFKA_STORAGE_ERROR: "see the broker's log and loggerhead check for the cause",
+  TOPIC_AUTHORIZATION_FAILED: 'this user lacks a permission on the topic; see loggerhead acl create --help',
+  GROUP_AUTHORIZATION_FAILED: 'this user lacks a permission on the group; see loggerhead acl create --help',
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-    'this user lacks a right to the transactional id; see loggerhead acl create --help',
+    'this user lacks a permission on the transactional id; see loggerhead acl create --help',
 }
 
 /**
@@ -117,10 +120,10 @@ const lookUps: Partial<Record<ErrorName, string>> = {
  * has given no reason for the error.
  */
 const usualCauses: Partial<Record<ErrorName, string>> = {
-  INVALID_REPLICATION_FACTOR: 'there are fewer brokers; leave out --replicas',
+  INVALID_REPLICATION_FACTOR: 'there are not enough brokers; omit --replicas',
   NON_EMPTY_GROUP:
-    'the group has members: stop them first, and wait until the sessions of killed ones have ended',
-  INCONSISTENT_GROUP_PROTOCOL: 'the group has another type or assignor; for a share group, use --share',
+    'the group has members: stop them first, and wait until the sessions of any killed members have expired',
+  INCONSISTENT_GROUP_PROTOCOL: 'the group has a different type or assignor; for a share group, use --share',
   GROUP_SUBSCRIBED_TO_TOPIC: 'the group has members: stop them first',
   MESSAGE_TOO_LARGE: "the record is larger than the topic's max.message.bytes",
   RECORD_LIST_TOO_LARGE: "the batch is larger than the topic's segment.bytes",
@@ -130,10 +133,11 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   LEADER_NOT_AVAILABLE: 'too few brokers of this partition are running; see loggerhead cluster health',
   NOT_CONTROLLER: 'too few brokers are running; see loggerhead cluster health',
   LOG_DIR_NOT_FOUND: 'loggerhead cluster log-dirs list shows the directories of each broker',
-  DELEGATION_TOKEN_AUTH_DISABLED: 'all brokers need the setting delegation.token.secret.key',
-  DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 'log in as a user, and not with a token',
+  DELEGATION_TOKEN_AUTH_DISABLED: 'all brokers require the setting delegation.token.secret.key',
+  DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 'authenticate as a user, not with a token',
   DELEGATION_TOKEN_OWNER_MISMATCH: 'only the owner and the renewers of a token may do this',
-  CLUSTER_AUTHORIZATION_FAILED: 'this user lacks a right to the cluster; see loggerhead acl create --help',
+  CLUSTER_AUTHORIZATION_FAILED:
+    'this user lacks a permission on the cluster; see loggerhead acl create --help',
 }
 
 /**
@@ -161,19 +165,18 @@ function systemAdvice(
   if (hasCode(error, 'ENOTFOUND') || hasCode(error, 'EAI_AGAIN'))
     return `the host name ${error.hostname} cannot be resolved: choose another one with --host`
   if (hasCode(error, 'EACCES') && error.port !== undefined)
-    return `no permission to listen on ${where}: choose a port above 1023 with --port`
+    return `permission denied to listen on ${where}: choose a port above 1023 with --port`
   if (hasCode(error, 'ENOENT')) return `${where} does not exist`
   const permission = findPermissionAdvice(error)
-  if (permission) return `no permission for ${where}: ${permission}`
+  if (permission) return `permission denied for ${where}: ${permission}`
   if (hasCode(error, 'ENOTDIR')) {
     // Only `scandir` names the file itself. Other calls name a path that would be inside it.
     const file = error.syscall === 'scandir' ? where : dirname(where)
-    return `${file} is not a folder: choose another path`
+    return `${file} is not a directory: choose another path`
   }
-  if (hasCode(error, 'EISDIR')) return `${where} is a folder, not a file`
+  if (hasCode(error, 'EISDIR')) return `${where} is a directory, not a file`
   if (hasCode(error, 'ENOSPC')) return `no space left for ${where}: free some disk space and try again`
-  if (hasCode(error, 'EIO'))
-    return `${error.message}: the disk has failed; see the log of the operating system`
+  if (hasCode(error, 'EIO')) return `${error.message}: the disk has failed; see the operating system's log`
   if (hasCode(error, 'ESPIPE')) return `${where} is a pipe: pass it as standard input`
   if (hasCode(error, 'EROFS')) return `${where} is on a read-only file system`
   return undefined

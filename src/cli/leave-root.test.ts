@@ -106,14 +106,18 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
   test('says so if the owner of a folder cannot reach it', async () => {
     const { folder, loggerhead } = await prepare()
     await rename(`${folder}/service/monday`, `${folder}/private/monday`)
-    expect(loggerhead('check private/monday').stderr).toMatch(/a folder above it is closed.*--as-root/)
+    expect(loggerhead('check private/monday').stderr).toMatch(
+      /a parent directory is not accessible.*--as-root/,
+    )
     expect(loggerhead('check private/monday --as-root').status).toBe(0)
   })
 
   test("does not advise to give root's own data folder to the owner of the folder above it", async () => {
     const { folder, loggerhead } = await prepare()
     execFileSync('chown', ['-R', '0', `${folder}/service/old`])
-    expect(loggerhead('check service/old').stderr).toMatch(/^[^\n]*old is closed to that user.*--as-root\n$/)
+    expect(loggerhead('check service/old').stderr).toMatch(
+      /^[^\n]*old is not accessible to that user.*--as-root\n$/,
+    )
     expect(loggerhead('check service/old --as-root').status).toBe(0)
   })
 
@@ -141,7 +145,7 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
     await symlink(`${folder}/private/data`, `${folder}/service/old`)
     expect(loggerhead('backup service/loot -d service/old')).toMatchObject({
       status: 1,
-      stderr: expect.stringMatching(/cannot run as user id 10001.*is closed to that user.*--as-root/),
+      stderr: expect.stringMatching(/cannot run as user id 10001.*is not accessible to that user.*--as-root/),
     })
     await rm(`${folder}/service/loot`, { recursive: true, force: true })
     expect(loggerhead('backup service/loot -d service/old --as-root').status).toBe(0)

@@ -26,7 +26,7 @@ export interface RootOptions {
 }
 
 export function asRootOption(): Option {
-  return new Option('--as-root', "keep root's rights in the folders of another user, whom you trust")
+  return new Option('--as-root', 'keep root privileges in directories owned by another user whom you trust')
 }
 
 /** Continues as the user who controls the first of these paths that root alone does not. */
@@ -36,7 +36,7 @@ export async function leaveRoot(run: CommandRun<RootOptions>, paths: readonly st
     const owner = await findOwner(path)
     if (!owner) continue
     const user = `user id ${owner.uid}, who owns ${owner.path}`
-    const remedy = "To keep root's rights, add --as-root"
+    const remedy = 'To keep root privileges, add --as-root'
     // The installation may be in root's home folder.
     loadLazyLibraries()
     try {
@@ -45,9 +45,13 @@ export async function leaveRoot(run: CommandRun<RootOptions>, paths: readonly st
       throw new InputError(`cannot run as ${user}: ${(error as Error).message}. ${remedy}`)
     }
     if (!(await mayReach(owner.path)))
-      throw new InputError(`cannot run as ${user}: a folder above it is closed to that user. ${remedy}`)
+      throw new InputError(
+        `cannot run as ${user}: a parent directory is not accessible to that user. ${remedy}`,
+      )
     if (!(await mayReach(path)))
-      throw new InputError(`cannot run as ${user}: ${dirname(path)} is closed to that user. ${remedy}`)
+      throw new InputError(
+        `cannot run as ${user}: ${dirname(path)} is not accessible to that user. ${remedy}`,
+      )
     // Some systems give each user a private one.
     if (process.env.TMPDIR && !(await mayFill(process.env.TMPDIR))) delete process.env.TMPDIR
     return run.terminal.note(`running as ${user}. ${remedy}`)

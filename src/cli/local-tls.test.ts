@@ -62,7 +62,8 @@ test('the log tells clients to log in if the listener demands it', () => {
 test('a certificate of the user is not replaced', () => {
   const config = loadConfig({ overrides: { ...folder, 'ssl.keystore.location': '/own.pem' } })
   expect(() => localTlsSettings(config)).toThrow(
-    '--tls makes a certificate, but ssl.keystore.location (createBroker) names another: leave out one of the two',
+    '--tls generates a certificate, but ssl.keystore.location (createBroker) specifies another: remove one ' +
+      'of the two',
   )
 })
 

@@ -44,9 +44,9 @@ export function localTlsSettings(config: Config, hasLocalPeers = false): Record<
   const local = localCertificatesOf(config)
   const own = local && KEYSTORES.find(name => config.isGiven(name))
   if (own) {
-    const hint = 'leave out one of the two'
+    const hint = 'remove one of the two'
     throw new UsageError(
-      `--tls makes a certificate, but ${own} (${config.origin(own)}) names another: ${hint}`,
+      `--tls generates a certificate, but ${own} (${config.origin(own)}) specifies another: ${hint}`,
     )
   }
   const protocols = config.listeners.map(({ name, protocol }) => `${name}:${secured[protocol]}`)
@@ -73,10 +73,7 @@ export async function keepCertificates(config: Config, clock: Clock, logger: Log
   const renewLater = () => void clock.after(DAY_MS, renewAgain, 'certificates')
   const renewAgain = () => {
     const report = (error: unknown) =>
-      logger.error(
-        { event: 'certificate-not-renewed', error },
-        'the certificate of the broker cannot be renewed',
-      )
+      logger.error({ event: 'certificate-not-renewed', error }, "the broker's certificate cannot be renewed")
     renew().catch(report).finally(renewLater)
   }
   logFingerprint(logger, await renew())
@@ -91,7 +88,7 @@ export function logTrust(
 ): void {
   const { authority } = localCertificatesOf(config) ?? {}
   if (!authority) return
-  const text = `clients connect with TLS, and trust ${authority}`
+  const text = `clients must use TLS and trust ${authority}`
   if (!isPretty) {
     logger.info({ event: 'tls', authority }, text)
     return
@@ -103,7 +100,7 @@ export function logTrust(
     `  kcat -b ${broker} -X security.protocol=${needsLogin ? 'sasl_ssl' : 'ssl'} -X ssl.ca.location=${authority} -L`,
     `  new Kafka({ brokers: ['${broker}'], ssl: { ca: readFileSync('${authority}', 'utf8') } })  // kafkajs`,
     ...(needsLogin
-      ? ['they also need a mechanism, a user and a password; see docs/guides/authentication.md']
+      ? ['they also need a SASL mechanism, a user and a password; see docs/guides/authentication.md']
       : []),
   ]
   for (const line of lines) logger.info({ event: 'tls' }, line)

@@ -64,7 +64,7 @@ test('reports in one line that Node is too old', () => {
   expect(runAsNode('22.21.9')).toEqual({
     status: 1,
     stdout: '',
-    stderr: 'loggerhead needs Node 22.22 or newer; this is v22.21.9\n',
+    stderr: 'loggerhead requires Node 22.22 or newer; this is v22.21.9\n',
   })
   expect(runAsNode('18.0.0').status).toBe(1)
   expect(runAsNode('22.22.0').status).toBe(0)
@@ -212,7 +212,7 @@ test('says so if all settings have their defaults, also without a terminal', () 
   expect(run(['config'])).toMatchObject({
     status: 0,
     lines: [''],
-    errors: ['loggerhead: all settings have their defaults; --all prints them'],
+    errors: ['loggerhead: all settings have their default values; use --all to show them'],
   })
 })
 

@@ -18,9 +18,9 @@ const headings = {
   broker: 'Run a broker:',
   records: 'Read and write:',
   cluster: 'Manage a cluster:',
-  folders: 'Work on a data folder:',
-  protocol: "Study Kafka's protocol:",
-  tool: 'Set up this command:',
+  folders: 'Work with a data directory:',
+  protocol: 'Inspect the Kafka protocol:',
+  tool: 'Configure the CLI:',
 } as const
 
 interface Verb {
@@ -73,26 +73,26 @@ const verbs: Record<string, Verb> = {
 const examples = `
 Examples:
   loggerhead start                                  run a broker on localhost:9092 with its data in ./data
-  loggerhead start --dev --port 0 --data /tmp/lab   for tests: any free port, writes not synced to disk
+  loggerhead start --dev --port 0 --data /tmp/lab   for tests: any free port, no fsync
   loggerhead start --config server.properties --set log.retention.hours=24
   loggerhead demo                                   try out the console: three brokers with example traffic
-  loggerhead run -- npm test                        run a command with a broker of its own
+  loggerhead run -- npm test                        run a command with a temporary broker
   loggerhead topic create greetings --partitions 3
   echo hello | loggerhead produce greetings
   loggerhead consume greetings --offset start
   loggerhead group describe readers                 show the group's members, offsets and lag
   loggerhead schema create orders-value order.avsc  register a schema for the values of a topic
-  loggerhead apply cluster.yaml                     create the topics, users and ACLs of a file
+  loggerhead apply cluster.yaml                     create the topics, users and ACLs in a file
   loggerhead config                                 show the settings that differ from the defaults
   loggerhead kv put greeting hello                  write to the key-value store, as etcdctl does
   loggerhead dump data/greetings-0/00000000000000000000.log
-  loggerhead backup /backups/monday --data data     copy a broker's data while it runs
+  loggerhead backup /backups/monday --data data     back up a running broker
   loggerhead restore /backups/monday --data data    restore a broker, a cluster or a topic
-  loggerhead check data                             check a data folder for damage
-  loggerhead import /var/lib/kafka/data             take over the data folder of a stopped Apache Kafka
+  loggerhead check data                             check a data directory for corruption
+  loggerhead import /var/lib/kafka/data             import the data of a stopped Apache Kafka broker
   loggerhead decode HeartbeatResponse 1 00000000001b
 
-Help for one command: loggerhead help start`
+For help with a command: loggerhead help start`
 
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
@@ -105,7 +105,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   let words = args
   // If only timers that do not keep a process alive are left, Node ends it as if the command had succeeded.
   const endEarly = () => {
-    shown.note('the command has ended before it was done. This is a defect; please report it')
+    shown.note('the command exited before it had finished. This is a bug; please report it')
     shown.exit(1)
   }
   if (!terminal) process.once('beforeExit', endEarly)
@@ -130,7 +130,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
 
 function newProgram(terminal: Terminal, version: string): Command {
   return new Command('loggerhead')
-    .description('A Kafka broker for people who build on Node, and commands for any Kafka cluster.')
+    .description('A Kafka broker for people who build on Node, and a command line for any Kafka cluster.')
     .version(version, '-V, --version', 'print the version')
     .addHelpText('after', examples)
     .showSuggestionAfterError(true)
@@ -158,7 +158,7 @@ async function prepare(
   const [first = ''] = words
   // The help and the suggestions for a mistyped name need all commands.
   if (!['--version', '-V'].includes(first) && !(await lazy.find(first))) await lazy.loadAll()
-  program.commandsGroup(headings.tool).helpCommand('help [command]', 'show the options of a command')
+  program.commandsGroup(headings.tool).helpCommand('help [command]', 'show help for a command')
   if (args.length === 0) program.action(() => program.outputHelp())
   return words
 }

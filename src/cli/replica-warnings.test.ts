@@ -26,7 +26,8 @@ async function start(options: ClusterOptions) {
 test('a topic with two replicas gets a warning until its remedy has run', { tags: 'system' }, async () => {
   const { cli, follow } = await start({ config: { 'default.replication.factor': 2 } })
   const warning =
-    'warning: orders has two replicas and needs both, so it is less available than with one: copy it to three brokers with `loggerhead cluster balance --replicas 3 --topic orders`'
+    'warning: orders has two replicas and requires both, so it is less available than with one: copy it to ' +
+    'three brokers with `loggerhead cluster balance --replicas 3 --topic orders`'
   expect(await cli('topic create orders -r 2 --dry')).toMatchObject({ code: 0, notes: [warning] })
   expect(await cli('topic create orders')).toMatchObject({ code: 0, notes: [warning] })
   expect(await cli('topic create one -r 1')).toMatchObject({ code: 0, notes: [] })
@@ -66,9 +67,11 @@ test('after the remedy for internal topics with one replica, a lost disk loses n
   const { code, notes } = await cli('cluster health -e')
   expect(code).toBe(0)
   expect(notes.toSorted()).toEqual([
-    expect.stringContaining('__consumer_offsets has one replica, so a lost disk takes some consumer groups'),
     expect.stringContaining(
-      '__transaction_state has one replica, so a lost disk takes some transactional ids',
+      '__consumer_offsets has one replica, so a disk failure would lose some consumer groups',
+    ),
+    expect.stringContaining(
+      '__transaction_state has one replica, so a disk failure would lose some transactional ids',
     ),
   ])
   const node = {
@@ -97,12 +100,16 @@ test('hosts count for the warnings, and not brokers', () => {
       new Map([...hosts].map((host, at) => [at + 1, host])),
     ).join()
   expect(warn('__consumer_offsets', [1], 'aaaa')).toBe('')
-  expect(warn('__share_group_state', [1], 'abc')).toContain('a lost disk takes some states of share groups')
-  expect(warn('__push_state', [1], 'abc')).toContain('a lost disk takes some subscriptions')
+  expect(warn('__share_group_state', [1], 'abc')).toContain(
+    'a disk failure would lose some share group states',
+  )
+  expect(warn('__push_state', [1], 'abc')).toContain('a disk failure would lose some subscriptions')
   expect(warn('__consumer_offsets', [1], 'aabb')).toMatch(/has one replica/)
   expect(warn('orders', [1, 2, 3], 'aabb')).toBe('')
   expect(warn('orders', [1, 3, 4], 'aabc')).toBe('')
-  expect(warn('orders', [1, 2, 3], 'aabc')).toMatch(/^orders has most replicas of a partition on the host a/)
+  expect(warn('orders', [1, 2, 3], 'aabc')).toMatch(
+    /^orders has a majority of a partition's replicas on the host a/,
+  )
 })
 
 test('fewer than three voters get a warning from three hosts on', () => {

@@ -21,7 +21,7 @@ const PRINTED_MAX = 10
 const STORED = new Map([
   [GROUP_TOPIC, 'consumer groups'],
   [TRANSACTION_TOPIC, 'transactional ids'],
-  [SHARE_STATE_TOPIC, 'states of share groups'],
+  [SHARE_STATE_TOPIC, 'share group states'],
   ['__push_state', 'subscriptions and mirrors'],
 ])
 
@@ -36,13 +36,16 @@ export function replicaWarnings(topics: readonly KnownTopic[], hosts: ReadonlyMa
   return topics.flatMap(({ name, partitions }) => {
     const has = (count: number) => partitions.some(({ replicas }) => replicas.length === count)
     if (hostCount > 1 && STORED.has(name) && has(1)) {
-      const risk = `a lost disk takes some ${STORED.get(name)} with it`
+      const risk = `a disk failure would lose some ${STORED.get(name)}`
       return `${name} has one replica, so ${risk}: ${remedyFor(name, hosts.size)}`
     }
     if (has(2)) return isOnEveryBroker(name) && hostCount === 1 ? [] : twoReplicasWarning(name, hosts.size)
     const [host] = hostCount < 3 ? [] : partitions.flatMap(({ replicas }) => mainHostOf(replicas) ?? [])
     if (host === undefined || isOnEveryBroker(name)) return []
-    return `${name} has most replicas of a partition on the host ${host}, and fails with it: spread them with \`loggerhead cluster balance --topic ${name}\``
+    return (
+      `${name} has a majority of a partition's replicas on the host ${host}, and would fail with it: ` +
+      `spread them with \`loggerhead cluster balance --topic ${name}\``
+    )
   })
 }
 
@@ -51,13 +54,18 @@ export function voterWarnings(voters: readonly number[], hosts: ReadonlyMap<numb
   const hostCount = new Set(Array.from(hosts, ([id, host]) => host || id)).size
   if (voters.length === 0 || voters.length >= 3 || hostCount < 3) return []
   return [
-    `the cluster has no controller without node ${voters.join(' or ')}, because no others vote on the metadata: give three nodes the role controller, and list them in loggerhead.metadata.voters if that is set`,
+    `the cluster loses its controller if node ${voters.join(' or ')} fails, because there are no other ` +
+      'metadata voters: give three nodes the controller role, and list them in loggerhead.metadata.voters ' +
+      'if that is set',
   ]
 }
 
 /** Returns the warning for a topic with two replicas. `brokers` is their number, if it is known. */
 export function twoReplicasWarning(topic: string, brokers = 0): string {
-  return `${topic} has two replicas and needs both, so it is less available than with one: ${remedyFor(topic, brokers)}`
+  return (
+    `${topic} has two replicas and requires both, so it is less available than with one: ` +
+    `${remedyFor(topic, brokers)}`
+  )
 }
 
 /** Prints the first warnings to standard error. */

@@ -44,17 +44,21 @@ export function logNotices(config: Config, logger: Logger, { hasLocalNodes = fal
   for (const { level, text } of config.notices) logger[level]({ event: 'config' }, text)
   if (config.value('loggerhead.dev')) logger.warn({ event: 'dev' }, devWarning(config, hasLocalNodes))
   const release = config.value('loggerhead.kafka.version')
-  if (release !== null) logger.info({ event: 'config' }, `clients get only the APIs of Kafka ${release}`)
+  if (release !== null)
+    logger.info({ event: 'config' }, `exposing only the APIs of Kafka ${release} to clients`)
 }
 
 function devWarning(config: Config, hasLocalNodes: boolean): string {
   if (hasLocalNodes && skipsSyncsLocally(config))
-    return 'DEVELOPMENT MODE: writes are NOT synced to disk; a power failure loses acknowledged records, and can make the data folder unusable'
+    return (
+      'DEVELOPMENT MODE: writes are NOT synced to disk; a power loss can lose acknowledged records and ' +
+      'make the data directory unusable'
+    )
   if (config.quorum && !hasLocalNodes)
     return 'development mode: new consumer groups start without a delay; writes are synced to disk because this is a cluster'
   const isUnsynced = config.value('log.flush.interval.messages') === Infinity
   return isUnsynced
-    ? 'DEVELOPMENT MODE: writes are NOT synced to disk; a power failure loses acknowledged records'
+    ? 'DEVELOPMENT MODE: writes are NOT synced to disk; a power loss can lose acknowledged records'
     : 'development mode; writes are synced to disk because log.flush.interval.messages is set'
 }
 
@@ -89,7 +93,7 @@ export function readyText(
     const { name, contents = `requests for ${name}`, endpoints } = portOf(description, config)
     const schemeOf = (bound: number) => (endpoints.find(({ port }) => port === bound) ?? endpoints[0]!).scheme
     if (ports[name]?.length) parts.push(`${contents} on ${urlsOf(ports[name], schemeOf)}`)
-    else if (endpoints.length > 0) parts.push(`no ${contents} (their port is in use)`)
+    else if (endpoints.length > 0) parts.push(`${contents} disabled (port already in use)`)
   }
   if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, () => httpScheme(config))}`)
   parts.push(`data in ${data.join(', ')}`)

@@ -36,7 +36,7 @@ export async function requireTopics(
   if (error.error === 'INVALID_TOPIC_EXCEPTION') {
     // Kafka's tools and rpk write partitions as in `orders:0,1`.
     const advice = /:\d/.test(missing.name)
-      ? 'name partitions with -p'
+      ? 'specify partitions with -p'
       : "use letters, digits, '.', '_' and '-'"
     throw new InputError(`${missing.name} is not a valid topic name: ${advice}`)
   }
@@ -70,7 +70,7 @@ export async function requirePartitions(
   { partitions }: PartitionsOption = {},
 ): Promise<(KnownPartition & { readonly topic: string })[]> {
   if (names.length === 0) {
-    if (partitions !== undefined) throw new UsageError('--partitions needs the name of a topic')
+    if (partitions !== undefined) throw new UsageError('--partitions requires a topic name')
     return partitionsOf(await listTopics(client, { internal: true }))
   }
   const numbers = partitions === undefined ? undefined : parseList(partitions, '--partitions')

@@ -96,7 +96,7 @@ test.each([
 test('a first start that lacks a password creates nothing, so the next one finishes', async () => {
   const options = { dataDir: await temporaryFolder(), dev: true, users, config, apply: ACCESS }
   await expect(createBroker(options)).rejects.toThrow(
-    'user app has no password: set the variable APP_PASSWORD',
+    'user app has no password: set the environment variable APP_PASSWORD',
   )
   setPassword('hunter2')
   await using broker = await createBroker(options)

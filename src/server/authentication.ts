@@ -44,12 +44,12 @@ export async function requirePassword(
 ): Promise<UserAccount> {
   const account = await context.users.checkPassword(login, loginOriginOf(header, host)).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
-    throw authError(429, 'too many wrong passwords: try again later')
+    throw authError(429, 'too many failed authentication attempts: try again later')
   })
   if (!account) {
     const fields = { event: 'login-failed', client: host }
-    context.logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
-    throw authError(401, 'the name or the password is wrong', CHALLENGE)
+    context.logger.limited(`http-login ${host}`, fields, 'HTTP authentication failed')
+    throw authError(401, 'invalid user name or password', CHALLENGE)
   }
   if (account.isAdmitted || admissionOf(host, context).withPasswords.length === 0) return account
   const error = `${login.user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
@@ -63,7 +63,7 @@ export function httpCallerOf({ user, userId }: UserAccount, host: string): Calle
 /** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
 function requireBasic({ header }: Credentials): { user: string; password: string } {
   const login = parseBasicAuth(header('authorization'))
-  if (!login) throw authError(401, 'log in with a name and password', CHALLENGE)
+  if (!login) throw authError(401, 'authenticate with a user name and password', CHALLENGE)
   return login
 }
 
@@ -86,7 +86,7 @@ export async function authenticateAsListener(
   const { reachable, withPasswords, withTokens, withCertificates, isOpen } = admissionOf(host, context)
   if (context.config.listeners.length === 0)
     throw authError(403, 'this node is only a controller: use the address of a broker')
-  if (reachable.length === 0) throw authError(403, 'the listeners serve only their own machine')
+  if (reachable.length === 0) throw authError(403, 'the listeners accept only local connections')
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
   if (port !== undefined && request.header('authorization') === undefined) {
     const user = userOfCertificate({ subject: request.header(CERTIFICATE_SUBJECT), host, port }, context)
@@ -100,15 +100,16 @@ export async function authenticateAsListener(
     const remedy =
       port === undefined || withCertificates.length === 0
         ? ', and this port accepts only passwords and tokens'
-        : `: show one to an https:// address that has their truststore, and listener.name.${port}.ssl.client.auth=required`
-    throw authError(403, `the listeners demand certificates${remedy}`)
+        : ': present one to an https:// address that uses their truststore and has ' +
+          `listener.name.${port}.ssl.client.auth=required`
+    throw authError(403, `the listeners require client certificates${remedy}`)
   }
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
     if (user !== undefined)
       return { user, userId: context.users.idOf(user, 'external'), host, proof: 'oauth' }
   }
-  throw authError(401, 'log in with a valid bearer token', TOKEN_CHALLENGE)
+  throw authError(401, 'authenticate with a valid bearer token', TOKEN_CHALLENGE)
 }
 
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
@@ -140,7 +141,7 @@ export async function authorizeMetrics(
   const right = [AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return
   authorizer.recordDenial(client, ...right)
-  throw authError(403, `${client.user} has no right to describe the cluster`)
+  throw authError(403, `${client.user} is not authorized to describe the cluster`)
 }
 
 /**

@@ -35,7 +35,7 @@ export async function openChallengePort(
     )
   const texts: PortTexts = {
     tlsSetting: setting,
-    notServed: `the challenge ${challenge} is not answered here`,
+    notServed: `cannot answer the ${challenge} challenge on this broker`,
     isOpen: undefined,
     isInUse: () =>
       `${setting}=${port} is in use: stop the program that uses it, or choose another port and let that program forward the challenges`,

@@ -60,7 +60,7 @@ export function refuseCrossSite(
     const cors = corsHeadersOf(header('origin'), origins?.allowed)
     if (!isLink && !cors && !checksOrigins && isOfOtherSite(header, host))
       return refusal(
-        `requests of other web sites are refused${origins ? `, unless their origin is in ${origins.setting}` : ''}`,
+        `cross-site requests are rejected${origins ? `, unless their origin is in ${origins.setting}` : ''}`,
       )
     if (cors && method === 'OPTIONS') return preflightOf(header, cors)
     const name = canonicalName(host.replace(/:\d*$/, ''))
@@ -68,7 +68,8 @@ export function refuseCrossSite(
     const isKnown = isAllowed(name, hostNames) && !(isBrowser && LOOPBACK_ALIAS.test(name))
     if (!isKnown && (isMonitoring ? isBrowser && path === '/metrics' : !(await needsLogin())))
       return refusal(
-        `${name} is no name of this broker: use its IP address, or add the name to ${SETTING} (--host-whitelist)`,
+        `${name} is not a known host name of this broker: use its IP address, or add the name to ` +
+          `${SETTING} (--host-whitelist)`,
         cors,
       )
     const answered = await handler(request).catch(responseTo)

@@ -26,7 +26,7 @@ const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
 const TEXTS: Omit<PortTexts, 'isOpen'> = {
   tlsSetting: 'loggerhead.http.tls.enable',
-  notServed: 'health and metrics are not served over HTTP',
+  notServed: 'health checks and metrics over HTTP are disabled',
   isInUse: ({ port }) =>
     `${SETTING}=${port} is in use: stop the program that uses it, or choose another port or 0 for any free one, or set loggerhead.http.enable=false`,
   cannotListen: ({ host, port }, error) =>

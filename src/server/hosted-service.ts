@@ -244,7 +244,7 @@ export class HostedService {
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
     const { open } = await this.definition.load()
-    if (this.#isClosed) throw new Error('the broker stops')
+    if (this.#isClosed) throw new Error('the broker is stopping')
     const shared = {
       ...this.#context,
       ...this.#siblings,

@@ -14,7 +14,7 @@ import { isWildcard } from '../settings/quorum.ts'
 import { switchOf } from '../settings/service-switches.ts'
 
 export function notServedText({ title, name }: Pick<Port, 'title' | 'name'>): string {
-  return `${title} is not served here: start the broker with ${switchOf(name)}=true`
+  return `${title} is disabled on this broker: start it with ${switchOf(name)}=true`
 }
 
 /**
@@ -42,9 +42,15 @@ export function validatePortAccess(
     isLocal || isWildcard(host) || (!isLoopback(host) && entered.every(one => one === host))
   const reached = endpoints.filter(({ host }) => isReached(host))
   if (reached.length === 0)
-    return `${title} listens only on ${setting}=${endpoints.map(formatEndpoint)}: connect from the broker's machine, or let that setting listen on all addresses`
+    return (
+      `${title} listens only on ${setting}=${endpoints.map(formatEndpoint)}: connect from the broker's ` +
+      'machine, or change that setting to listen on all addresses'
+    )
   const needsCertificate = clientCertificatesOf(config, name, 'SASL_SSL') === 'required'
   if (needsCertificate && reached.every(hasTls))
-    return `${title} demands a client certificate (listener.name.${name}.ssl.client.auth=required): use ${setting} with a client that has one`
+    return (
+      `${title} requires a client certificate (listener.name.${name}.ssl.client.auth=required): use ` +
+      `${setting} with a client that has one`
+    )
   return undefined
 }

@@ -145,7 +145,7 @@ test('a service with any name has its own certificate, log events and host names
   expect(served.map(({ tls }) => tls !== undefined)).toEqual([true, false, false])
   expect(lines).toEqual([expect.stringMatching(/^registry-open: .* 8081 .* unless authorizer/)])
   expect([await ask({ host: 'a.example' }), await ask({ host: 'b.example' })]).toEqual([200, 403])
-  await expect(open(settings, {}, [], { name: 'other', endpoints })).rejects.toThrow('needs TLS')
+  await expect(open(settings, {}, [], { name: 'other', endpoints })).rejects.toThrow('requires TLS')
 })
 
 test('the handlers are asked for only when a client needs them', async () => {

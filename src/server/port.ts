@@ -176,7 +176,7 @@ export async function bindEndpoints(
 function refuseWebhooks(handler: HttpHandler): HttpHandler {
   const refusal = jsonResponse(403, {
     error: 'SINK_IS_BROKER',
-    message: 'a port of Loggerhead cannot be a sink',
+    message: 'a Loggerhead port cannot be used as a sink',
   })
   return request =>
     request.header(WEBHOOK_HEADER) === undefined ? handler(request) : Promise.resolve(refusal)
@@ -190,17 +190,17 @@ async function openTls(context: PortContext, name: string, setting: string): Pro
     )
   } catch (error) {
     if (!(error instanceof KeyStoreError)) throw error
-    throw new ConfigError([`${setting} needs TLS: ${error.message}`])
+    throw new ConfigError([`${setting} requires TLS: ${error.message}`])
   }
 }
 
 export function textsOf(port: Port, config: Config): PortTexts {
   const { title, setting, clients = 'clients', protection = 'authorizer.class.name is set' } = port
   const origin = config.isChosen(setting) ? ` (${config.origin(setting)})` : ''
-  const remedy = `or set ${switchOf(port.name)}=false to serve no ${clients}`
+  const remedy = `or set ${switchOf(port.name)}=false to stop serving ${clients}`
   return {
     tlsSetting: setting,
-    notServed: `${title} is not served`,
+    notServed: `${title} is disabled`,
     isOpen: port =>
       `${title} on port ${port} is open to every client that can reach it, unless ${protection}`,
     isInUse(endpoint) {

@@ -308,9 +308,9 @@ test('metrics and the key-value store can be served with TLS', async () => {
 
 test('a port with TLS but without a certificate prevents the start', async () => {
   const http = createBroker({ httpPort: 0, config: { 'loggerhead.http.tls.enable': true } })
-  await expect(http).rejects.toThrow('loggerhead.http.tls.enable needs TLS: no certificate is configured')
+  await expect(http).rejects.toThrow('loggerhead.http.tls.enable requires TLS: no certificate is configured')
   const store = createBroker({ config: { 'loggerhead.kv.listeners': 'https://localhost:0' } })
-  await expect(store).rejects.toThrow('loggerhead.kv.listeners needs TLS: no certificate is configured')
+  await expect(store).rejects.toThrow('loggerhead.kv.listeners requires TLS: no certificate is configured')
 })
 
 test('with access rules, only users who may describe the cluster read metrics and warnings', async () => {

@@ -48,7 +48,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const scope = await ticketScope(principal, subject, lifetimeMs)
       if (scope && !users.hasEnded(principal))
         return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
-      throw authError(403, `the user ${principal.user} can no longer log in`)
+      throw authError(403, `the user ${principal.user} can no longer authenticate`)
     },
 
     async redeemTicket(ticket, subject, host) {
@@ -59,7 +59,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (login && scope && signedLogins.verify(login, scope, Number(lifetimeMs)))
         return { user: login.user, userId: scope.userId, host }
       // Without a challenge, a browser does not ask its user for a password.
-      throw authError(401, `the ticket has expired, or is not for ${subject}: get a new one`)
+      throw authError(401, `the ticket has expired, or is not valid for ${subject}: get a new one`)
     },
 
     methodsFor(clientHost) {
@@ -69,7 +69,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
 
     async open(login, request) {
       if (!takesPasswords(request.clientHost))
-        throw authError(403, 'no listener takes a password from this client')
+        throw authError(403, 'no listener accepts a password from this client')
       const account = await requirePassword(login, request, context)
       return signedLogins.sign(account.user, { ...account, purpose })
     },
@@ -86,7 +86,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (!login || !takesPasswords(host)) return authenticateAsListener(request, broker)
       const scope = await sessionScope(login.user, host)
       if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
-        throw authError(401, 'the session has ended: log in again')
+        throw authError(401, 'the session has expired: log in again')
       return httpCallerOf(scope, host)
     },
   }

@@ -175,7 +175,10 @@ export class TcpConnection implements TcpClient {
     const isFilling = this.#reading !== undefined && this.#allocated.has(this.#reading.target.buffer)
     this.#stall.check(isFilling || pendingBytes > 0, this.#receivedBytes + sendProgress)
     if (!this.#stall.isStalled || !this.#allocated.values().some(account => account.isInTheWay)) return
-    this.#shared.logViolation(this.host, 'the client holds memory that others need, and makes no progress')
+    this.#shared.logViolation(
+      this.host,
+      'the client is holding memory that other clients need, and is making no progress',
+    )
     this.close()
   }
 
@@ -201,7 +204,8 @@ export class TcpConnection implements TcpClient {
       if (!unread.allows(this.host, count, unreadBytesMax)) {
         this.#shared.logViolation(
           this.host,
-          'too many connections send faster than they are served: raise loggerhead.requests.memory.bytes',
+          'too many connections are sending faster than they can be served: raise ' +
+            'loggerhead.requests.memory.bytes',
         )
         this.close()
         return
@@ -253,7 +257,7 @@ export class TcpConnection implements TcpClient {
     // The handshake begins as soon as the client has the consent, and must not be read here.
     this.#connection.pause()
     if (!this.#unread) await this.send([consent])
-    if (this.#unread) throw new ProtocolViolation('the client has sent more before the handshake of TLS')
+    if (this.#unread) throw new ProtocolViolation('the client sent more data before the TLS handshake')
     this.signal.throwIfAborted()
     const secured = this.#newWait()
     this.#onSecured = secured.resolve

@@ -174,7 +174,7 @@ test.each([
   await pass()
   expect([large.chunks, String(small.chunks)]).toEqual([[], 'a'])
   await pass(2_000)
-  expect(lines).toEqual([expect.stringContaining('holds memory that others need')])
+  expect(lines).toEqual([expect.stringContaining('is holding memory that other clients need')])
   expect([Buffer.concat(large.chunks).length, idle.isClosed]).toEqual([MIB, false])
 })
 
@@ -241,7 +241,7 @@ describe('STARTTLS', () => {
   test('plaintext that follows the request is never taken for encrypted', async () => {
     const early = await dial('gohi')
     expect(String(await buffer(early.socket))).toBe('')
-    expect(early.lines).toEqual([expect.stringContaining('before the handshake')])
+    expect(early.lines).toEqual([expect.stringContaining('before the TLS handshake')])
     const late = await dial('go')
     await once(late.socket, 'data')
     late.socket.write('hi, in plain text')

@@ -124,7 +124,7 @@ function sharedOf(
     userOf: subject => rules?.nameOf(subject),
     logViolation(client, reason) {
       const fields = { event: 'client-dropped', listener: name, client, reason }
-      logger.limited(`${name} ${client}`, fields, `${title} closes a connection: ${reason}`)
+      logger.limited(`${name} ${client}`, fields, `${title} closed a connection: ${reason}`)
     },
   }
 }

@@ -61,7 +61,7 @@ test('a link on another site opens the page, but nothing of the API', async ({ s
   const links = `<a href="${consoleUrl}/api/v1/session">API</a> <a href="${consoleUrl}/#/topics">Console</a>`
   const page = await otherSite(site, 'wiki.example', links)
   await page.getByRole('link', { name: 'API' }).click()
-  await page.getByText('requests of other web sites are refused').waitFor()
+  await page.getByText('cross-site requests are rejected').waitFor()
   await page.goBack()
   await page.getByRole('link', { name: 'Console' }).click()
   await menuOf(page).waitFor()

@@ -114,5 +114,5 @@ test('the backup of a broker says that other brokers have further partitions', a
   const options = { nodes: 2, dataDir: folder, dev: true, config: { 'default.replication.factor': 1 } }
   await using _cluster = await createCluster({ ...options, topics: [{ name: 'orders', partitions: 4 }] })
   const { notes } = await runCommand(['backup', `${folder}/monday`, '--data', `${folder}/1`])
-  expect(notes).toEqual([expect.stringContaining('lacks 2 partitions of other brokers')])
+  expect(notes).toEqual([expect.stringContaining('does not include 2 partitions on other brokers')])
 })

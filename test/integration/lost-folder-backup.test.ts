@@ -39,7 +39,7 @@ test('a backup does not claim every acknowledged record while a damaged replica 
       cluster.hosts.get(2)!.kill()
       await cluster.start(1)
       await cluster.pause(2_000)
-      expect((await backUpHost(host, ['/data'])).flaws.join()).toContain('orders-0 is damaged here')
+      expect((await backUpHost(host, ['/data'])).flaws.join()).toContain('orders-0 is corrupt on this broker')
     },
     { brokers: 3 },
   ))

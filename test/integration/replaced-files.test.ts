@@ -275,7 +275,7 @@ test('the command refuses to start from an incomplete installation', async () =>
     await run(brokerNode(), [join(folder, 'bin/loggerhead.js'), 'start'], { cwd: folder }),
   ).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/is incomplete: .*\nInstall the package again/),
+    stderr: expect.stringMatching(/is incomplete: .*\nReinstall the package/),
   })
 })
 

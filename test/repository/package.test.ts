@@ -161,7 +161,7 @@ const oldest = packageJson.engines.node.replace('>=', '')
 // `npm run release` does this with real versions of Node, which also finds syntax that they lack.
 test.each(['import', 'require'] as const)('every entry point says which Node it needs (%s)', load => {
   expect(loadWith({ node: '22.21.9' }, load)).toEqual([
-    `loggerhead needs Node ${oldest} or newer; this is v22.21.9`,
+    `loggerhead requires Node ${oldest} or newer; this is v22.21.9`,
   ])
 })
 

@@ -174,7 +174,7 @@ export function summaryOf(verdict: SchemaVerdict): string {
   const { subject, compatible, version, mode } = verdict
   if (version) return `${subject}: registered as version ${version}`
   if (!compatible) return `${subject}: not compatible`
-  return `${subject}: compatible${isRefusal(verdict) ? `, but the mode ${mode} refuses it` : ''}`
+  return `${subject}: compatible${isRefusal(verdict) ? `, but the mode ${mode} rejects it` : ''}`
 }
 
 /**

@@ -167,7 +167,7 @@ test('topics keep their ids, settings and records from several folders', async (
     // With the secret of the decoys, nobody can find out which users exist.
     expect(cluster.metadata.credentials).toMatchObject({ count: 1, hasBeenUsed: true })
   })
-  await expect(importKafka(options(disk))).rejects.toThrow(/belongs to Loggerhead already/)
+  await expect(importKafka(options(disk))).rejects.toThrow(/is already a Loggerhead data directory/)
 })
 
 test('a partition whose topic id was lost in a power cut is recognised by its name', async () => {
@@ -214,11 +214,11 @@ test('refuses folders of two brokers, missing folders and a damaged metadata log
   await replaceFile(disk, '/other/meta.properties', Buffer.from(meta))
   const before = await allContents(disk)
   const attempt = (roots: string[]) => importKafka({ ...options(disk), roots })
-  await expect(attempt(['/a', '/other'])).rejects.toThrow(/Import the folders of one broker at a time/)
+  await expect(attempt(['/a', '/other'])).rejects.toThrow(/Import the directories of one broker at a time/)
   await expect(attempt(['/a', '/none'])).rejects.toThrow('/none does not exist')
   expect(await allContents(disk)).toEqual(before)
   await replaceFile(disk, '/photos/photo.txt', Buffer.from('not Kafka'))
-  await expect(attempt(['/a', '/photos'])).rejects.toThrow('/photos is not a data folder of Apache Kafka')
+  await expect(attempt(['/a', '/photos'])).rejects.toThrow('/photos is not an Apache Kafka data directory')
   expect(await disk.list('/photos')).toEqual(['photo.txt'])
   disk.flip(`/b/__cluster_metadata-0/${FIRST}`, 70)
   const damaged = await allContents(disk)

@@ -134,7 +134,7 @@ async function requireKafkaFiles(disk: Disk, root: string): Promise<void> {
   const isKnown = (await disk.exists(`${root}/${META_FILE}`)) || (await wasImported(disk, root))
   if (isKnown || (await listPartitionFolders(disk, root)).length > 0) return
   throw new DataFolderError(
-    `${root} is not a data folder of Apache Kafka: it has no ${META_FILE} and no partitions.`,
+    `${root} is not an Apache Kafka data directory: it contains no ${META_FILE} and no partitions.`,
   )
 }
 
@@ -149,7 +149,9 @@ async function undoInterrupted(disk: Disk, roots: readonly string[]): Promise<vo
     const isHalf = !areAllOurs && (await isHalfImported(disk, root))
     if (isHalf) await restoreKafka(disk, root)
     else if (owners[index]!.kind === 'loggerhead')
-      throw new DataFolderError(`${root} belongs to Loggerhead already: \`loggerhead start\` serves it.`)
+      throw new DataFolderError(
+        `${root} is already a Loggerhead data directory: run \`loggerhead start\` to serve it.`,
+      )
   }
 }
 
@@ -166,7 +168,9 @@ async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise
   for (const other of known) {
     if (other.clusterId === first!.clusterId && other.nodeId === first!.nodeId) continue
     throw new DataFolderError(
-      `${first!.root} belongs to node ${first!.nodeId} of cluster ${first!.clusterId}, and ${other.root} to node ${other.nodeId} of cluster ${other.clusterId}. Import the folders of one broker at a time.`,
+      `${first!.root} belongs to node ${first!.nodeId} of cluster ${first!.clusterId}, and ${other.root} ` +
+        `to node ${other.nodeId} of cluster ${other.clusterId}. Import the directories of one broker at a ` +
+        'time.',
     )
   }
   const clusterId = first?.clusterId ?? newUuid(random)
@@ -180,7 +184,8 @@ async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise
   }
   if (withMetadata.length > 1) {
     throw new DataFolderError(
-      `${withMetadata.map(({ root }) => root).join(' and ')} both hold a metadata log. Kafka uses the one in metadata.log.dir, or else in the first of log.dirs. Move the other one away.`,
+      `${withMetadata.map(({ root }) => root).join(' and ')} both contain a metadata log. Kafka uses the ` +
+        'one in metadata.log.dir, or else in the first of log.dirs. Move the other one away.',
     )
   }
   return [...withMetadata, ...folders.filter(folder => !withMetadata.includes(folder))]
@@ -226,7 +231,7 @@ function requireOnce(found: readonly FoundPartition[]): void {
     paths.set(name, path)
     if (other === undefined) continue
     throw new DataFolderError(
-      `${name} is in two folders: ${other} and ${path}. Kafka does not start with both of them either.`,
+      `${name} exists in two directories: ${other} and ${path}. Kafka does not start in this state either.`,
     )
   }
 }

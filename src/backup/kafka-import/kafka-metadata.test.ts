@@ -89,7 +89,7 @@ test('a log that begins after the end of the snapshot is an error', async () => 
   const disk = new MemoryDisk({ folders: [`/${FOLDER}`] })
   await replaceFile(disk, `/${FOLDER}/00000000000000000007.log`, readKafkaFile(FOLDER, LOG))
   await expect(readKafkaMetadata(disk, `/${FOLDER}`)).rejects.toThrow(
-    /the records from offset 0 on are missing/,
+    /the records from offset 0 onwards are missing/,
   )
 })
 

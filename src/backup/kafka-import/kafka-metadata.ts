@@ -196,7 +196,7 @@ export async function readKafkaMetadata(disk: Disk, folder: string): Promise<Kaf
     if (!isLast && bases[index + 1]! <= next) continue // the snapshot covers this segment
     const path = `${folder}/${segmentName(baseOffset, '.log')}`
     if (baseOffset > next)
-      throw new CorruptionError(path, 0, `the records from offset ${next} on are missing`)
+      throw new CorruptionError(path, 0, `the records from offset ${next} onwards are missing`)
     next = await replayFile(disk, path, { metadata, from: next, isLast })
   }
   return metadata
@@ -221,7 +221,8 @@ async function replayFile(
       for (const { value } of readRecords(bytes, at)) if (value) metadata.replay(value)
     } catch (error) {
       throw new DataFolderError(
-        `${path} holds a record at ${at} that this version cannot read: ${(error as Error).message}. Is that Kafka newer than 4.4?`,
+        `${path} contains a record at ${at} that this version cannot read: ${(error as Error).message}. ` +
+          'Was it written by a Kafka version newer than 4.4?',
       )
     }
   }

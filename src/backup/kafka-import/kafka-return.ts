@@ -56,7 +56,7 @@ export async function returnToKafka({ disk, clock, roots }: KafkaReturnOptions):
       if (owner.kind === 'loggerhead') ours.push({ root, identity: owner.identity })
     }
     if (imported.length === 0)
-      throw new DataFolderError(`${roots.join(' and ')} belongs to Apache Kafka already.`)
+      throw new DataFolderError(`${roots.join(' and ')} already belongs to Apache Kafka.`)
     for (const folder of ours) await dryRunOnOverlay(disk, overlay => settle(overlay, clock, folder))
     for (const folder of ours) await settle(disk, clock, folder)
     const unknown = await findUnknownTopics(disk, roots)
@@ -95,7 +95,8 @@ async function settle(
   const damaged = await emptyJournal({ disk, clock, ...folder })
   if (damaged.length === 0) return
   throw new DataFolderError(
-    `${damaged.join(', ')} in ${folder.root} is damaged. \`loggerhead check ${folder.root}\` shows where; repair it first.`,
+    `${damaged.join(', ')} in ${folder.root} is corrupt. Run \`loggerhead check ${folder.root}\` to locate ` +
+      'the corruption, and repair it first.',
   )
 }
 

@@ -85,7 +85,9 @@ export async function inspectTargets(
   for (const root of targets.flatMap(({ roots }) => roots)) {
     const nested = sources.find(one => `${one}/`.startsWith(`${root}/`) || root.startsWith(`${one}/`))
     if (nested)
-      throw new DataFolderError(`the data folder ${root} overlaps the backup ${nested}: choose another one.`)
+      throw new DataFolderError(
+        `the data directory ${root} overlaps the backup ${nested}: choose another one.`,
+      )
     await requireUnused(disk, root, HOLDER)
     if (!copies.some(({ to }) => to === root)) {
       if (!(await hasNeverJoined(disk, root))) await requireEmpty(disk, root)
@@ -138,7 +140,8 @@ function copiesOf({ backups }: RestorePlan, targets: readonly RestoreTarget[]): 
     const { path, folders } = backup
     if (folders.length !== roots.length)
       throw new DataFolderError(
-        `${path} has ${folders.length} log ${folders.length === 1 ? 'directory' : 'directories'}, but log.dirs is ${roots}. Name as many folders with --data, separated by commas.`,
+        `${path} has ${folders.length} log ${folders.length === 1 ? 'directory' : 'directories'}, but ` +
+          `log.dirs is ${roots}. Specify the same number of directories with --data, separated by commas.`,
       )
     return folders.map(({ root }, index) => ({ from: root, to: roots[index]! }))
   })
@@ -234,7 +237,8 @@ async function requireEmpty(disk: Disk, root: string): Promise<void> {
   const names = (await disk.exists(root)) ? await disk.list(root) : []
   if (names.every(name => isIgnoredFile(name) || OWN_FILES.includes(name))) return
   throw new DataFolderError(
-    `${root} is not empty, and a restore never overwrites data. Stop all brokers, move the folder or its contents aside, and run this command again.`,
+    `${root} is not empty, and a restore never overwrites data. Stop all brokers, move the directory or ` +
+      'its contents aside, and run this command again.',
   )
 }
 
@@ -286,6 +290,7 @@ async function requireRoom(disk: Disk, root: string, bytes: number): Promise<voi
   if (bytes <= availableBytes) return
   const megabytes = (count: number) => Math.ceil(count / 2 ** 20)
   throw new DataFolderError(
-    `${root} has ${megabytes(availableBytes)} MiB of free space, but the backup needs ${megabytes(bytes)} MiB. Make room, or choose another folder.`,
+    `${root} has ${megabytes(availableBytes)} MiB of free space, but the backup requires ` +
+      `${megabytes(bytes)} MiB. Free some space, or choose another directory.`,
   )
 }

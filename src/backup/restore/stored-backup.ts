@@ -87,7 +87,7 @@ export async function openBackups(
   for (const [nodeId, [first, second]] of Map.groupBy(chosen, one => one.nodeId))
     if (second)
       throw new DataFolderError(
-        `${first!.path} and ${second.path} are both backups of broker ${nodeId}: name only one of them.`,
+        `${first!.path} and ${second.path} are both backups of broker ${nodeId}: specify only one of them.`,
       )
   const backups: StoredBackup[] = []
   for (const entry of chosen) backups.push(await readBackup(place, entry))
@@ -118,7 +118,8 @@ async function chooseIn({ disk, clock }: BackupPlace, path: string, onSkipped: (
     )
     if (all.length > 1 && all[best]!.timeMs > clock.wall() + SKEW_MS_MAX)
       throw new DataFolderError(
-        `${all[best]!.path} is dated in the future, so it may not be the newest backup. Check this machine's clock, or name the one to restore.`,
+        `${all[best]!.path} is dated in the future, so it may not be the newest backup. Check this ` +
+          "machine's clock, or specify the backup to restore.",
       )
     for (const { path, problems } of all.slice(0, best)) onSkipped(`${path} is newer, but ${problems[0]}`)
     return all[best]!
@@ -133,9 +134,10 @@ function isLaterInSeries(path: string, other: string): boolean {
 function requireOneCluster(entries: readonly BackupEntry[]): void {
   const clusters = Map.groupBy(entries, one => one.cluster)
   if (clusters.size < 2) return
-  const examples = Array.from(clusters, ([cluster, [newest]]) => `${newest!.path} is of ${cluster}`)
+  const examples = Array.from(clusters, ([cluster, [newest]]) => `${newest!.path} belongs to ${cluster}`)
   throw new DataFolderError(
-    `these backups are of different clusters, or from before and after a restore: ${examples.join('; ')}. Name the one to restore.`,
+    'these backups come from different clusters, or from before and after a restore: ' +
+      `${examples.join('; ')}. Specify the backup to restore.`,
   )
 }
 
@@ -213,14 +215,17 @@ async function readBackup(place: BackupPlace, entry: BackupEntry): Promise<Store
   for (const { root } of folders)
     await requireUnused(place.disk, root, 'loggerhead restore').catch(error => {
       if (error instanceof LockedError)
-        throw new DataFolderError(`${error.message}, so it is not a backup. Make one with loggerhead backup.`)
+        throw new DataFolderError(
+          `${error.message}, so it is not a backup. Create one with loggerhead backup.`,
+        )
     })
   return readDirectories(place, folders, async directories => {
     const metadataFolder = directories.findIndex(one => one.holds(METADATA_LOG))
     const holder = directories[metadataFolder]
     if (!holder)
       throw new DataFolderError(
-        `${path} is incomplete: it has no metadata. If the broker has several log.dirs, name the folder that contains all their copies.`,
+        `${path} is incomplete: it contains no metadata. If the broker has several log.dirs, specify the ` +
+          'directory that contains all their copies.',
       )
     const { metadata, log } = await readMetadata(holder, {
       nodeId,

@@ -45,7 +45,7 @@ export async function readTopic<Result>(
   for (const { root, identity } of folders)
     if (await isLiveCopy(place.disk, root, identity))
       throw new DataFolderError(
-        `${root} was copied while its broker ran: run loggerhead repair ${root} first.`,
+        `${root} was copied while its broker was running: run loggerhead repair ${root} first.`,
       )
   return readDirectories(place, folders, async directories => {
     const logs: (PartitionLog | undefined)[] = []
@@ -95,17 +95,20 @@ async function openLog(
 
 function gapOf(plan: RestorePlan, topic: TopicImage, index: number, log: PartitionLog | undefined) {
   const name = `${topic.name}-${index}`
-  if (plan.missing.includes(name)) return `no backup has ${name}. Name the backups of the other brokers too`
+  if (plan.missing.includes(name)) return `no backup contains ${name}. Specify the other brokers' backups too`
   if (plan.unfilled.includes(name))
-    return `${name} may lack records, because the broker was still copying it from the others`
-  if (log?.damage) return `${name} would get no records: ${log.damage.message}`
+    return `${name} may be missing records, because the broker was still replicating it from other brokers`
+  if (log?.damage) return `${name} would be restored without records: ${log.damage.message}`
   const { metadata } = plan.primary
   if (metadata.configsOf(ConfigResourceCode.TOPIC, topic.name).has(MOUNT_SOURCE))
-    return `${name} only shows records that are in a bucket: mount it again with loggerhead remote mount`
+    return `${name} is a mount whose records are in a bucket: mount it again with loggerhead remote mount`
   const { manifest, startOffset, endOffset } = metadata.tiers.find(topic.topicId, index)
   const firstLocal = Math.min(log?.startOffset ?? Infinity, endOffset)
   if (manifest === '' || startOffset >= firstLocal) return undefined
-  return `offsets ${startOffset} to ${firstLocal - 1} of ${name} are only in the bucket. loggerhead remote restore --topic ${topic.name} copies them from there`
+  return (
+    `offsets ${startOffset} to ${firstLocal - 1} of ${name} are only in the bucket. loggerhead remote ` +
+    `restore --topic ${topic.name} restores them from there`
+  )
 }
 
 /** Yields all records of a log, except those of aborted transactions. */

@@ -84,7 +84,7 @@ const commands: readonly CliAlias[] = [
   { in: TOP, typed: ['-C'], runs: 'consume' },
   { in: TOP, typed: ['-P'], runs: 'produce' },
   { in: TOP, typed: ['version', '-v'], runs: '--version' },
-  { in: TOP, typed: ['-G'], hint: 'read in a group with loggerhead consume TOPIC --group NAME' },
+  { in: TOP, typed: ['-G'], hint: 'to consume in a group, use loggerhead consume TOPIC --group NAME' },
   { in: TOP, typed: ['serve', 'server', 'up'], hint: 'run a broker with loggerhead start' },
   { in: TOP, typed: ['restart'], hint: 'use loggerhead stop, and then loggerhead start' },
   { in: TOP, typed: ['logs'], hint: 'find the log file with loggerhead status' },
@@ -115,7 +115,9 @@ const commands: readonly CliAlias[] = [
   {
     in: /^cluster reassign$/,
     typed: ['--generate', '--execute', '--verify'],
-    hint: 'loggerhead cluster balance makes its own plan; for yours, use reassign start --file PATH, and then reassign wait',
+    hint:
+      'loggerhead cluster balance generates its own plan; to run yours, use reassign start --file ' +
+      'PATH, and then reassign wait',
   },
   { in: /^schema$/, typed: ['register', 'add'], runs: 'schema create' },
   { in: /^group$/, typed: ['lag'], runs: 'group describe' },
@@ -138,7 +140,7 @@ const commands: readonly CliAlias[] = [
   {
     in: /^group$/,
     typed: ['--reset-offsets', 'reset', 'reset-offsets'],
-    hint: 'use loggerhead group seek NAME --to start; it acts at once, unless you add --dry',
+    hint: 'use loggerhead group seek NAME --to start; it takes effect immediately unless you add --dry',
   },
   { in: /^group$/, typed: ['--delete-offsets', 'offset-delete'], runs: 'group delete-offsets' },
   { in: /^transaction$/, typed: ['describe-producers'], runs: 'transaction producers' },
@@ -153,7 +155,7 @@ const commands: readonly CliAlias[] = [
   {
     in: /^config$/,
     typed: ['use-context', 'use-cluster', 'get-contexts', 'add-cluster'],
-    hint: 'clusters have profiles here: see loggerhead profile --help',
+    hint: 'clusters are saved as profiles: see loggerhead profile --help',
   },
   { in: /^kv$/, typed: ['ls', 'list'], hint: "list keys with loggerhead kv get --prefix '' --keys-only" },
   { in: /^kv$/, typed: ['rm', 'delete'], runs: 'kv del' },
@@ -185,11 +187,11 @@ const connection: readonly CliAlias[] = [
   { in: /^(?:topic|group|cluster) /, typed: ['--format json'], means: '--json' },
   { in: OURS, typed: ['--dry-run', '--validate-only'], means: '--dry' },
   { in: OURS, typed: ['-y'], means: '--yes' },
-  { in: CONNECTING, typed: ['--zookeeper'], hint: 'name a broker with --brokers instead' },
+  { in: CONNECTING, typed: ['--zookeeper'], hint: 'specify a broker with --brokers instead' },
   {
     in: CONNECTING,
     typed: ['--password'],
-    hint: 'other users could see it; type it when asked, or set LOGGERHEAD_PASSWORD',
+    hint: 'other users could see it; enter it at the prompt, or set LOGGERHEAD_PASSWORD',
   },
   { in: /^kv /, typed: ['--bootstrap-server'], means: '--brokers {}' },
 ]
@@ -209,7 +211,7 @@ const topicsAndGroups: readonly CliAlias[] = [
   {
     in: /^group describe$/,
     typed: ['--all-groups'],
-    hint: 'name the groups; loggerhead group list shows them',
+    hint: 'specify the groups; loggerhead group list shows them',
   },
   { in: CONNECTING, typed: ['--partition'], means: '--partitions {}' },
   {
@@ -225,13 +227,13 @@ const topicsAndGroups: readonly CliAlias[] = [
   {
     in: /^cluster elect$/,
     typed: ['--election-type', '--all-topic-partitions'],
-    hint: 'without options, all partitions get their preferred leader; the other type is --unclean',
+    hint: 'a preferred leader election is the default; use --unclean for an unclean election',
   },
   { in: /^cluster info$/, typed: ['--topic', '-t'], hint: 'use loggerhead topic describe NAME' },
   {
     in: /^transaction find-hanging$/,
     typed: ['--broker-id'],
-    hint: 'leave it out, because all brokers are searched',
+    hint: 'omit it, because all brokers are queried',
   },
   { in: /^topic create$/, typed: ['--replication-factor'], means: '--replicas {}' },
   { in: /^topic create$/, typed: ['--config', '--set'], means: '--topic-config {}' },
@@ -252,8 +254,8 @@ const records: readonly CliAlias[] = [
     typed: ['--isolation-level read_committed', ...properties('isolation.level=read_committed')],
     means: '--read-committed',
   },
-  { in: CONSUME, typed: ['--include', '--whitelist'], hint: 'name the topics with --regex EXPRESSION' },
-  { in: CONSUME, typed: ['--timeout-ms'], hint: '--exit ends the command when there are no more records' },
+  { in: CONSUME, typed: ['--include', '--whitelist'], hint: 'select the topics with --regex EXPRESSION' },
+  { in: CONSUME, typed: ['--timeout-ms'], hint: 'use --exit to stop when there are no more records' },
   {
     in: CONSUME,
     typed: [

@@ -74,9 +74,9 @@ test.each([
   ['topic alter t --partitions 6', 'the number to add, not the total'],
   ['cluster decommission 4', 'loggerhead cluster remove ID'],
   ['reassign --verify', 'reassign wait'],
-  ['stop cluster', 'name the data folder with --data'],
-  ['status cluster', 'name the data folder with --data'],
-  ['consume --topic', '--topic needs a value'],
+  ['stop cluster', 'specify the data directory with --data'],
+  ['status cluster', 'specify the data directory with --data'],
+  ['consume --topic', '--topic requires a value'],
   ['group seek g --to end --dry-run=false', '--dry-run takes no value'],
   ['topics ls --wrong', 'see loggerhead topic list --help'],
 ])('%s gets a hint, and nothing runs', async (line, hint) => {

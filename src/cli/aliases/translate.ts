@@ -182,7 +182,7 @@ function ourWords({ alias, flag, value: start }: Spelling, { value }: CommandLin
   // The message has no value, which could be a password.
   if ('hint' in alias)
     throw new UsageError(`${start ? `${flag} ${value!.split('=')[0]}` : flag}: ${alias.hint}`)
-  if (value === undefined && alias.means.includes('{}')) throw new UsageError(`${flag} needs a value`)
+  if (value === undefined && alias.means.includes('{}')) throw new UsageError(`${flag} requires a value`)
   if (value !== undefined && start === undefined && !alias.means.includes('{}'))
     throw new UsageError(`${flag} takes no value`)
   return alias.means.split(' ').map(word => word.replace('{}', () => value!.slice(start?.length)))

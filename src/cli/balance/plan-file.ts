@@ -24,7 +24,7 @@ export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
     if (typeof topic !== 'string' || !isId(partition) || !hasBrokers)
       throw refusal(`must have the form ${EXAMPLE}`)
     if (!Array.isArray(dirs) || dirs.some(dir => dir !== 'any'))
-      throw refusal('names log directories: leave them out, and use loggerhead cluster log-dirs move')
+      throw refusal('specifies log directories: remove them, and use loggerhead cluster log-dirs move')
     if (seen.has(topicPartitionKey({ topic, partition }))) throw refusal(`repeats ${topic}-${partition}`)
     seen.add(topicPartitionKey({ topic, partition }))
     return { topic, partition, replicas }

@@ -47,7 +47,7 @@ export function summaryOf(
 
 /** Returns a summary as text for the user. */
 export function planSummaryLines({ partitions, copies, bytes, brokers }: PlanSummary): string[] {
-  if (partitions === 0) return ['The partitions are where they should be.']
+  if (partitions === 0) return ['No partitions need to move.']
   const change = ([before, after]: readonly [number, number]) =>
     before === after ? `${before}` : `${before} → ${after}`
   return [

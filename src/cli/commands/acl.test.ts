@@ -44,19 +44,19 @@ test('creates, lists and deletes access rules', async () => {
 })
 
 test.each([
-  ['create --allow-principal ann --operation read', 'acl create needs a resource'],
-  ['create --allow-principal ann --topic t', 'acl create needs --operation'],
-  ['create --operation read --topic t', 'acl create needs --allow-principal or --deny-principal'],
+  ['create --allow-principal ann --operation read', 'acl create requires a resource'],
+  ['create --allow-principal ann --topic t', 'acl create requires --operation'],
+  ['create --operation read --topic t', 'acl create requires --allow-principal or --deny-principal'],
   [
     'create --allow-principal ann --deny-host ::1 --operation read --topic t',
-    '--deny-host needs --deny-principal',
+    '--deny-host requires --deny-principal',
   ],
   ['create --allow-principal ann --allow-host pc --operation read --topic t', 'pc: must be an IP address'],
   [
     'create --allow-principal ann --operation look --topic t',
     '--operation look: must be one of any, all, read',
   ],
-  ['delete', 'acl delete needs an option that selects rules, or --all'],
+  ['delete', 'acl delete requires a filter option, or --all'],
 ])('refuses `acl %s`', async (command, note) => {
   const { code, notes } = await runCommand(['acl', ...command.split(' ')])
   expect({ code, note: notes[0] }).toEqual({ code: 2, note: expect.stringContaining(note) })

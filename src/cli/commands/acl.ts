@@ -32,35 +32,35 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const acl = program
     .command('acl')
-    .description('create, list and delete access rules')
+    .description('create, list and delete ACLs')
     .addHelpText('after', examples)
   const create = acl
     .command('create')
-    .description('create a rule for each combination of a resource, a user and an operation')
+    .description('create an ACL for each combination of resource, principal and operation')
   withSelection(create).action((options: AclOptions) => addRules({ terminal, options }))
-  const list = acl.command('list').description('list rules: all of them, or those that match the options')
+  const list = acl.command('list').description('list all ACLs, or those that match the options')
   withSelection(list).action((options: AclOptions) => listRules({ terminal, options }))
   const remove = acl
     .command('delete')
-    .description('delete the rules that match the options; on a terminal, show them and ask')
-    .option('--all', 'delete all rules')
-    .option('-d, --dry', 'only show the rules')
-    .option('--yes', 'do not ask')
+    .description('delete the ACLs that match the options; asks for confirmation on a terminal')
+    .option('--all', 'delete all ACLs')
+    .option('-d, --dry', 'show the matching ACLs without deleting them')
+    .option('--yes', 'skip the confirmation prompt')
   withSelection(remove).action((options: DeleteOptions) => removeRules({ terminal, options }))
 }
 
 function withSelection(command: Command): Command {
   const repeated: [flags: string, description: string][] = [
-    ['--allow-principal <user>', 'a user who may do something; * means everyone'],
-    ['--deny-principal <user>', 'a user who may not do something'],
-    ['--allow-host <address>', 'only clients with this address, or in this range (default: all)'],
-    ['--deny-host <address>', 'only clients with this address, or in this range (default: all)'],
+    ['--allow-principal <user>', 'principal to allow; * matches all users'],
+    ['--deny-principal <user>', 'principal to deny'],
+    ['--allow-host <address>', 'client IP address or CIDR range (default: all)'],
+    ['--deny-host <address>', 'client IP address or CIDR range (default: all)'],
     ['--operation <name>', 'an operation, or several separated by commas'],
-    ['--topic <name>', 'a topic; * means all'],
+    ['--topic <name>', 'a topic; * matches all topics'],
     ['--group <name>', 'a group'],
     ['--transactional-id <id>', 'a transactional id'],
     ['--delegation-token <id>', 'a delegation token'],
-    ['--user-principal <user>', 'a user whose delegation tokens are concerned'],
+    ['--user-principal <user>', 'a user whose delegation tokens the ACL covers'],
   ]
   for (const [flags, description] of repeated) command.option(flags, description, collectRepeated, [])
   return withClusterFlags(
@@ -68,7 +68,8 @@ function withSelection(command: Command): Command {
       .option('--cluster', 'the cluster itself')
       .option(
         '--resource-pattern-type <type>',
-        'literal, or prefixed if the names are only beginnings; to select rules also any, or match for all that apply',
+        'literal or prefixed; when selecting ACLs, also any, or match for all ACLs that apply to the ' +
+          'resource',
       ),
   )
 }
@@ -98,13 +99,13 @@ async function removeRules(run: CommandRun<DeleteOptions>): Promise<void> {
   const { options } = run
   const filters = filtersFrom(options)
   if (selectsAll(filters) && !options.all)
-    throw new UsageError('acl delete needs an option that selects rules, or --all')
+    throw new UsageError('acl delete requires a filter option, or --all')
   await withClient(run, async client => {
     if (options.dry) return printRules(run, await findAcls(client, filters))
     if (!asksAboutMatches(run)) return printRules(run, await deleteAcls(client, filters))
     const shown = await findAcls(client, filters)
     if (shown.length === 0) return printRules(run, [])
-    const question = shown.length === 1 ? 'Delete this rule?' : `Delete these ${shown.length} rules?`
+    const question = shown.length === 1 ? 'Delete this ACL?' : `Delete these ${shown.length} ACLs?`
     if (!(await isConfirmed(run, tableLines(headings, inOrder(shown).map(cellsOf)), question))) return
     // Each rule is a filter for itself alone. So a rule stays that somebody has created in the meantime.
     await printRules(run, await deleteAcls(client, shown))
@@ -113,7 +114,7 @@ async function removeRules(run: CommandRun<DeleteOptions>): Promise<void> {
 
 async function printRules(run: CommandRun<AclOptions>, acls: readonly Acl[]): Promise<void> {
   const sorted = inOrder(acls)
-  await printList(run, sorted.map(jsonOf), 'there are no such rules', () =>
+  await printList(run, sorted.map(jsonOf), 'no matching ACLs', () =>
     tableLines(headings, sorted.map(cellsOf)),
   )
 }

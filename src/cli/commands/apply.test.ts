@@ -123,14 +123,17 @@ test.each([
   ],
   ['  b:\n    replicas: 3', /^cluster.yaml:4:5: .*INVALID_REPLICATION_FACTOR/],
   ['  old:\n    partitions: 1', /^cluster.yaml:4:5: topic old has 2 partitions/],
-  ['  old:\n    replicas: 2', /^cluster.yaml:4:5: topic old has the replication factor 1.*omit replicas/],
+  ['  old:\n    replicas: 2', /^cluster.yaml:4:5: topic old has replication factor 1.*omit replicas/],
   ['  old:\n    partitions: 9999999', /^cluster.yaml:4:5: cannot add partitions/],
   [
     'groups:\n  g:\n    config:\n      share.session.timeout.ms: 1',
     /^cluster.yaml:6:7: cannot configure group g/,
   ],
   ['quotas:\n  - { ip: 10.0.0.1, producer_byte_rate: 1 }', /^cluster.yaml:4:5: cannot set quotas/],
-  ['users:\n  ann:\n    password: { env: UNSET }', /^cluster.yaml:\d:\d: .*set the variable UNSET/],
+  [
+    'users:\n  ann:\n    password: { env: UNSET }',
+    /^cluster.yaml:\d:\d: .*set the environment variable UNSET/,
+  ],
 ])('changes nothing if the cluster refuses %j', async (rest, note) => {
   const { broker, apply } = await start({ topics: [{ name: 'old', partitions: 2 }] })
   const { code, notes } = await apply(`topics:\n  a:\n${rest}`, '--yes')
@@ -191,7 +194,7 @@ test('creates all ACLs even if the first one locks the caller out, and then chan
   - { principal: ANONYMOUS, allow: [describe, create], cluster: true }`
   expect((await apply(`${acls}\nusers: { app: { password: { env: APP_PASSWORD } } }`)).code).toBe(0)
   const refused = await apply(`${acls}\n  - { principal: app, allow: read, topic: a }\ntopics: { a: {} }`)
-  expect(refused.notes[0]).toMatch(/^cluster.yaml:4:5: .*needs the right ALTER on the cluster/)
+  expect(refused.notes[0]).toMatch(/^cluster.yaml:4:5: .*missing permission: ALTER on the cluster/)
   expect(broker.topics()).toEqual([])
 })
 
@@ -251,7 +254,7 @@ test('works with three brokers that require TLS, a login and ACLs', { tags: 'sys
   expect([refused.code, refused.notes[0]]).toEqual([
     1,
     expect.stringMatching(
-      /c.yaml:\d+.*users: this needs the right DESCRIBE on the cluster .*AUTHORIZATION_FAILED/,
+      /c.yaml:\d+.*users: missing permission: DESCRIBE on the cluster .*AUTHORIZATION_FAILED/,
     ),
   ])
 })

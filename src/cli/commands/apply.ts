@@ -34,7 +34,7 @@ interface ApplyReport {
 const EXIT_DIFFERENT = 3
 
 const examples = `
-The file:
+Example file:
   topics:
     orders:
       partitions: 6
@@ -55,12 +55,18 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const command = program
     .command('apply')
-    .description('create and update what a YAML file declares; never deletes')
-    .argument('<file>', 'topics, schemas, group settings, users, ACLs and quotas; - for standard input')
-    .option('--dry-run', 'show and validate the plan, and change nothing')
+    .description('create and update the resources declared in a YAML file; never deletes')
+    .argument(
+      '<file>',
+      'YAML file with topics, schemas, group settings, users, ACLs and quotas; - for standard input',
+    )
+    .option('--dry-run', 'show and validate the plan without changing anything')
     .addOption(new Option('-d, --dry').hideHelp().implies({ dryRun: true }))
-    .option('--check', `change nothing, and exit with ${EXIT_DIFFERENT} if the cluster differs from the file`)
-    .option('--yes', 'allow more partitions, shorter retention and another cleanup policy without asking')
+    .option('--check', `exit with ${EXIT_DIFFERENT} if the cluster differs from the file; changes nothing`)
+    .option(
+      '--yes',
+      'allow adding partitions, shortening retention and changing the cleanup policy without confirmation',
+    )
     .addHelpText('after', examples)
   withUrlOption(withClusterFlags(command), REGISTRY).action((file: string, options: ApplyOptions) =>
     apply({ terminal, options }, file),
@@ -141,10 +147,10 @@ async function printReport(run: CommandRun<ApplyOptions>, { steps, done, problem
   )
   for (const problem of problems) terminal.note(problemText(problem))
   if (done.size > 0 && done.size < steps.length)
-    terminal.note(`${done.size} of ${steps.length} steps are done; run the command again to continue`)
+    terminal.note(`${done.size} of ${steps.length} steps completed; run the command again to continue`)
   else if (problems.length > 0 && !options.check) terminal.note('nothing was changed')
 }
 
 function linesOf({ description, risks = [] }: ApplyStep, label: string): string[] {
-  return [`${label}: ${description}`, ...risks.map(risk => `  needs --yes: ${risk}`)]
+  return [`${label}: ${description}`, ...risks.map(risk => `  requires --yes: ${risk}`)]
 }

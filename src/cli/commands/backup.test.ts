@@ -104,11 +104,13 @@ test('neither damaged backups nor those of a broker that has begun again displac
   ])
   const chosen = await loggerhead(`restore ${folder}/all --data ${folder}/new --dry-run`)
   expect(chosen.lines[0]).toContain(good.path)
-  expect(chosen.notes).toEqual([expect.stringContaining('is newer, but fruit-0 is damaged')])
+  expect(chosen.notes).toEqual([expect.stringContaining('is newer, but fruit-0 is corrupt')])
 
   await rm(`${folder}/data`, { recursive: true })
   await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
-  expect((await scheduled(folder, 1)).notes).toEqual([expect.stringContaining('of an earlier cluster')])
+  expect((await scheduled(folder, 1)).notes).toEqual([
+    expect.stringContaining('that are unreadable or belong to an earlier cluster'),
+  ])
   expect(existsSync(good.path)).toBe(true)
   expect((await loggerhead(`restore ${folder}/all --data ${folder}/new`)).notes[0]).toContain(
     'different clusters',
@@ -148,7 +150,7 @@ test('a broker that waits for its cluster after a lost disk makes no good backup
   expect((await loggerhead(`restore ${folder}/all -d ${folder}/new --dry-run`)).lines[0]).toContain(good.path)
   expect(await loggerhead(`backup ${folder}/by-hand -d ${folder}/data`)).toMatchObject({
     code: 1,
-    notes: [expect.stringContaining('it has no metadata')],
+    notes: [expect.stringContaining('it contains no metadata')],
   })
 })
 

@@ -58,7 +58,7 @@ test('other commands trust the printed authorities, before and after a rotation'
   const both = await text('authority')
   expect(await cli('rotate --switch', { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1, lines: [] })
   expect(await connectWith(first)).toBe('')
-  expect(await text('rotate --switch')).toContain('After 25 hours, let all clients trust only')
+  expect(await text('rotate --switch')).toContain('After 25 hours, configure all clients to trust only')
   expect([await connectWith(first), await connectWith(both)]).toEqual([
     expect.stringContaining('--tls-ca'),
     '',
@@ -89,10 +89,10 @@ test('renew tells a failed order from one that takes long, and list says why non
     'loggerhead.acme.directory.url': `https://127.0.0.1:${(silent.address() as AddressInfo).port}/directory`,
   })
   expect((await cli('renew --wait 0')).code).toBe(0)
-  expect(await cli('renew --wait 1')).toMatchObject({ code: 3, notes: [expect.stringContaining('goes on')] })
+  expect(await cli('renew --wait 1')).toMatchObject({ code: 3, notes: [expect.stringContaining('is still in progress')] })
   silent.close()
   for (const socket of sockets) socket.destroy()
-  expect(await cli('renew')).toMatchObject({ code: 1, notes: [expect.stringContaining('order has failed')] })
+  expect(await cli('renew')).toMatchObject({ code: 1, notes: [expect.stringContaining('order failed')] })
   expect(await text('list')).toMatch(
     /\nacme SSL.* no certificate .*\n\nacme: .+\nacme: the next attempt is at/,
   )

@@ -57,44 +57,44 @@ type Run = CommandRun<Options> & { readonly api: ApiClient }
 const PATH = '/certificates'
 const POLL_MS = 250
 const STILL_WAITING = 3
-const NO_TLS = 'this broker has no certificate, because none of its ports has TLS'
+const NO_TLS = 'this broker has no certificate, because none of its ports uses TLS'
 
 const examples = `
 Examples:
-  loggerhead certificate list                  show when each certificate ends, and why one is missing
-  loggerhead certificate renew --wait 600      exit code 0: renewed, 1: failed, 3: not done in time
+  loggerhead certificate list                  show expiry dates and renewal problems
+  loggerhead certificate renew --wait 600      exit code 0: renewed, 1: failed, 3: timed out
   loggerhead certificate fingerprint           on a broker's host; then, on a new client:
   loggerhead certificate authority -b kafka.example:9092 --tls-fingerprint sha256:… > ca.pem
-  loggerhead certificate rotate                add the next authority, and let clients trust the new ca.pem
-  loggerhead certificate rotate --switch       then let it sign`
+  loggerhead certificate rotate                add the next CA; then give clients the new ca.pem
+  loggerhead certificate rotate --switch       start signing with the next CA`
 
 export function register(program: Command, terminal: Terminal): void {
   const parent = program
     .command('certificate')
-    .description("show and renew certificates, and rotate the cluster's authority")
+    .description("show and renew certificates, and rotate the cluster's certificate authority (CA)")
     .addHelpText('after', examples)
   const add = (name: string, description: string, act: (run: Run) => Promise<void>) =>
     withApiOptions(parent.command(name).description(description), HTTP_PORT).action((options: Options) =>
       withApi(HTTP_PORT, { terminal, options }, api => act({ api, terminal, options })),
     )
-  add('list', 'list the certificates of a broker', async run => {
+  add('list', "list a broker's certificates", async run => {
     const report = await run.api.read(Report, 'GET', PATH)
     await printList(run, report.certificates, NO_TLS, () => listLines(report))
   })
-  add('renew', "replace the certificate from ACME, and this broker's one from the cluster", renew).option(
+  add('renew', "renew the ACME certificate, and this broker's certificate from the cluster CA", renew).option(
     '--wait <seconds>',
-    'how long to wait for the new ones; 0 does not wait',
+    'how long to wait for the new certificates; 0 returns immediately',
     '300',
   )
   withApiOptions(parent.command('authority'), HTTP_PORT)
-    .description('print the certificates that clients must trust, as PEM')
+    .description('print the CA certificates that clients must trust, in PEM format')
     .action((options: Options) => printAuthorities({ terminal, options }))
   withClusterFlags(parent.command('fingerprint'))
-    .description("print the fingerprint of the authority; run this on a broker's host")
+    .description("print the fingerprint of the CA; run this on a broker's host")
     .action((options: Options) => printFingerprint({ terminal, options }))
-  add('rotate', "begin to replace the cluster's authority", rotate)
-    .option('--switch', 'let the next authority sign; on a terminal, ask first')
-    .option('--yes', 'do not ask')
+  add('rotate', 'start a rotation of the cluster CA', rotate)
+    .option('--switch', 'start signing with the next CA; asks for confirmation on a terminal')
+    .option('--yes', 'skip the confirmation prompt')
 }
 
 function listLines({ certificates }: Report): string[] {
@@ -109,11 +109,11 @@ function listLines({ certificates }: Report): string[] {
   const problems = certificates.flatMap(({ source, problem, retryAt, leftOut = {} }) =>
     [
       ...(problem ? [problem] : []),
-      ...Object.entries(leftOut).map(([name, reason]) => `${name} is left out: ${reason}`),
+      ...Object.entries(leftOut).map(([name, reason]) => `skipped ${name}: ${reason}`),
       ...(retryAt ? [`the next attempt is at ${timeText(retryAt)}`] : []),
     ].map(alert => [`${source}:`, { alert }] as const),
   )
-  const table = tableLines(['SOURCE', 'USED BY', 'ENDS', 'RENEWAL', 'ISSUER', 'NAMES'], rows)
+  const table = tableLines(['SOURCE', 'USED BY', 'EXPIRES', 'RENEWAL', 'ISSUER', 'NAMES'], rows)
   return problems.length > 0 ? [...table, '', ...pairLines(problems)] : table
 }
 
@@ -140,8 +140,8 @@ async function renew(run: Run): Promise<void> {
     await printResult(run, report.certificates, () => listLines(report))
     if (old.length === 0) return
     if (hasFailed)
-      throw new InputError(`the order has failed: ${old[0]!.problem ?? "see the controller's log"}`)
-    terminal.note('the renewal goes on: loggerhead certificate list shows its outcome')
+      throw new InputError(`the certificate order failed: ${old[0]!.problem ?? "see the controller's log"}`)
+    terminal.note('the renewal is still in progress: check the result with loggerhead certificate list')
     return terminal.exit(waitMs > 0 ? STILL_WAITING : 0)
   }
 }
@@ -166,8 +166,8 @@ async function authoritiesOverHttp(api: ApiClient): Promise<Report['authorities'
   const { authorities, certificates } = await api.read(Report, 'GET', PATH)
   if (authorities.length > 0) return requireCertificates(authorities)
   const { problem } = certificates.find(({ source }) => source === 'cluster') ?? {}
-  const reason = problem ?? 'that needs loggerhead.certificates.source=cluster'
-  throw new InputError(`the cluster has no authority of its own: ${reason}`)
+  const reason = problem ?? 'this requires loggerhead.certificates.source=cluster'
+  throw new InputError(`the cluster has no CA of its own: ${reason}`)
 }
 
 /** Believes a broker without a trusted certificate only if no network is in between. */
@@ -183,12 +183,15 @@ async function printFingerprint(run: CommandRun<Options>): Promise<void> {
     const { chain } = unverified.isLocal
       ? unverified
       : await shownTo(false).catch(({ message }) => {
-          throw new InputError(`${message}, and it is another machine: run this command on a broker's host`)
+          throw new InputError(
+            `${message}, and it is on another machine: run this command on a broker's host`,
+          )
         })
     const found = findAuthority(chain)
     if (found) return found
     throw new InputError(
-      `${formatAddress(address)} does not send the certificate of its authority: add that to its key store, or copy its file to the clients`,
+      `${formatAddress(address)} does not send its CA certificate: add it to the broker's key store, or ` +
+        'copy the CA file to the clients',
     )
   })
   const [fingerprint, subject] = [fingerprintOf(authority), authority.subject]
@@ -197,18 +200,19 @@ async function printFingerprint(run: CommandRun<Options>): Promise<void> {
 
 async function rotate(run: Run): Promise<void> {
   const { api, terminal, options } = run
-  const loss = 'clients that trust only the present authority will be unable to connect'
+  const loss = 'clients that trust only the current CA will be unable to connect'
   if (options.switch && terminal.isTyped && !(await isConfirmed(run, [loss], 'Switch?'))) return
   const path = `${PATH}/${options.switch ? 'switch' : 'rotate'}`
   const { authorities, waitsForSwitch } = await api.read(Report, 'POST', path)
   const steps = [
-    'the authority has a successor, which signs nothing yet. Next:',
-    `  1. let all clients trust the output of: ${terminal.command} certificate authority`,
+    'the next CA has been added, but does not sign certificates yet. Next:',
+    `  1. configure all clients to trust the output of: ${terminal.command} certificate authority`,
     `  2. ${terminal.command} certificate rotate --switch`,
   ]
   const rest = options.switch
-    ? `After 25 hours, let all clients trust only the output of: ${terminal.command} certificate authority`
-    : 'Nothing else is needed'
-  const done = `the brokers take certificates from the new authority. ${rest}`
+    ? `After 25 hours, configure all clients to trust only the output of: ${terminal.command} certificate ` +
+      'authority'
+    : 'No further action is required'
+  const done = `the brokers now get their certificates from the new CA. ${rest}`
   await printResult(run, { authorities, waitsForSwitch }, () => (waitsForSwitch ? steps : [done]))
 }

@@ -27,10 +27,10 @@ interface CheckOptions extends RootOptions {
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('check')
-    .description('check a data folder for damage; the exit code is 1 if there is any')
-    .argument('<dir>', 'the data folder of a stopped broker, or the folder of a storage engine')
+    .description('check a data directory for corruption; exits with 1 if any is found')
+    .argument('<dir>', 'the data directory of a stopped broker, or the directory of a storage engine')
     .addOption(asRootOption())
-    .option('--json', 'print JSON: one object for each finding, and then a summary')
+    .option('--json', 'print JSON: one object per finding, followed by a summary')
     .action((dir: string, options: CheckOptions) => check({ terminal, options }, dir))
 }
 
@@ -80,26 +80,30 @@ async function* reports(
   const isCopy = !isEngine && (await isLiveCopy(disk, dir, await requireIdentity(disk, dir)))
   if (missing > 0)
     text.push(`${partitionsText(missing)} in ${dir} ${missing === 1 ? 'is' : 'are'} missing records`)
-  if (damage > 0) text.push(`${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`)
+  if (damage > 0) text.push(`${damage} corrupt ${damage === 1 ? 'place' : 'places'} in ${dir}`)
   if (broken > 0)
     text.push(
-      `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: put each again, or delete it`,
+      `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: upload each one again, ` +
+        'or delete it',
     )
   if (contradictions > 0)
     text.push(
-      `volumes or file systems in ${dir} lack records: use another replica or a backup, or copy what can be read to a new one`,
+      `volumes or file systems in ${dir} are missing records: use another replica or a backup, or copy the ` +
+        'readable data to a new one',
     )
-  if (damage + missing + broken + contradictions === 0) text.push(`no damage in ${dir}`)
+  if (damage + missing + broken + contradictions === 0) text.push(`no corruption in ${dir}`)
   else terminal.exit(1)
   const tiered = isEngine ? [] : await tieredTopicsIn(new NodeDisk(), [dir])
   if (tiered.length > 0)
     text.push(`the older records of ${namesText(tiered)} are in the bucket: ${ownCommand} remote check`)
   if (hasDamagedLog && !isCopy) {
     text.push(
-      `if a majority of the partition's replicas is whole on other brokers: move its folder out of ${dir}, and start`,
+      "if a majority of the partition's replicas is intact on other brokers: move its directory out of " +
+        `${dir}, and start the broker`,
     )
     text.push(
-      `if there are no others, cut it at the damage: ${ownCommand} repair ${dir} --topic-partition NAME --cut-at POSITION`,
+      `if there are no other replicas, truncate it at the corruption: ${ownCommand} repair ${dir} ` +
+        '--topic-partition NAME --cut-at POSITION',
     )
   }
   if (damage > 0 && !isEngine && !isCopy)

@@ -48,12 +48,12 @@ const examples = `
 Examples:
   loggerhead cluster info
   loggerhead cluster health                     exit code 1 if there is a problem
-  loggerhead cluster health -e --timeout 30     wait until the cluster is healthy, for scripts that just started it`
+  loggerhead cluster health -e --timeout 30     wait until the cluster is healthy`
 
 export function register(program: Command, terminal: Terminal): void {
   const cluster = program
     .command('cluster')
-    .description('show brokers, check their health, move partitions, remove brokers')
+    .description('inspect brokers, check cluster health, move partitions and remove brokers')
     .addHelpText('after', examples)
   clusterAction(
     terminal,
@@ -61,16 +61,14 @@ export function register(program: Command, terminal: Terminal): void {
       .command('info')
       .alias('metadata')
       .description(
-        'show brokers with their versions and what they lead, the controller, and the number of topics',
+        'show the brokers, their versions and leader counts, the controller and the number of topics',
       ),
     showCluster,
   )
   withClusterFlags(
     cluster
       .command('health')
-      .description(
-        'find unreachable brokers, broken links, and partitions that lack a leader or replicas in sync',
-      )
+      .description('report unreachable brokers, broken links, and leaderless or under-replicated partitions')
       .option('-e, --exit-when-healthy', 'wait until the cluster is healthy'),
   ).action((options: HealthOptions) => showHealth({ terminal, options }))
   registerMembers(cluster, terminal)
@@ -165,7 +163,9 @@ function stateOf(isReached: boolean, misses: readonly number[]): TableCell {
 }
 
 const FULL_DISK =
-  'A broker with a full disk hands its partitions over if most of their replicas have room, and refuses writes otherwise. Enlarge the disk, or delete records or topics. Never delete files in a data folder.'
+  'A broker with a full disk hands over its partitions if a majority of their replicas have free space, ' +
+  'and rejects writes otherwise. Enlarge the disk, or delete records or topics. Never delete files in a ' +
+  'data directory.'
 
 async function showHealth(run: CommandRun<HealthOptions>): Promise<void> {
   const { terminal, options } = run
@@ -203,18 +203,22 @@ function remediesOf({
 }: ClusterHealthReport): string[] {
   if (controller < 0)
     return [
-      'There is no controller. To elect one, more than half of the brokers must run and reach each other.',
-      'Start the brokers that are stopped. If they are lost for good, see "A lost majority" in docs/guides/operations.md',
+      'There is no controller. To elect one, a majority of the brokers must be running and able to reach ' +
+        'each other.',
+      'Start the stopped brokers. If they are permanently lost, see "A lost majority" in ' +
+        'docs/guides/operations.md',
     ]
   if (withoutMajority.length === 0) return []
   // A replica that does not vote may still have some records. Only a recovery finds that out.
-  const empty = `There may be no copy of ${namesText(withoutVoters)}. If that command finds none, add --empty to begin again without records.`
-  const recover = 'go on from the best copy that is left: loggerhead cluster recover'
+  const empty =
+    `There may be no replica left of ${namesText(withoutVoters)}. If that command finds none, add --empty ` +
+    'to reinitialize without records.'
+  const recover = 'recover from the best remaining replica: loggerhead cluster recover'
   return [
-    `Too few replicas can vote for ${namesText(withoutMajority)}. Nothing is deleted meanwhile.`,
+    `Too few replicas can vote for ${namesText(withoutMajority)}. No data is deleted in the meantime.`,
     unreachable.length > 0
-      ? `Start the brokers that cannot be reached. If they are lost for good, ${recover}`
-      : `All brokers are running, but some have lost their copies. To ${recover}`,
+      ? `Start the unreachable brokers. If they are permanently lost, ${recover}`
+      : `All brokers are running, but some have lost their replicas. To ${recover}`,
     ...(withoutVoters.length > 0 ? [empty] : []),
   ]
 }
@@ -230,7 +234,7 @@ function laggingText({ broker, partition, missingBytes, lateMs }: LaggingReplica
     lateMs !== null
       ? ` (${Math.round(lateMs / 1_000)} s)`
       : missingBytes !== null
-        ? ` (lacks ${bytesText(missingBytes)})`
+        ? ` (${bytesText(missingBytes)} behind)`
         : ''
   return `${partition} on ${broker}${amount}`
 }

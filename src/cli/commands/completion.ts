@@ -18,7 +18,7 @@ To load it in every new shell:
 export function register(program: Command, terminal: Terminal, verbs: Verbs): void {
   program
     .command('completion')
-    .description('print a script that completes commands, topics and groups in your shell')
+    .description('print a shell completion script for commands, topics and groups')
     .addArgument(new Argument('<shell>', 'your shell').choices(Object.keys(scripts)))
     .option('--json', 'print JSON')
     .addOption(new Option('--suggest').hideHelp())

@@ -19,8 +19,8 @@ export function register(program: Command, terminal: Terminal): void {
   const command = program
     .enablePositionalOptions()
     .command('config')
-    .description('print the settings that differ from the defaults; get and set those of a cluster')
-    .option('--all', 'also print the settings that have their default')
+    .description('show the effective configuration, or get and set the settings of a running cluster')
+    .option('--all', 'include settings that have their default value')
     .option('--json', 'print JSON')
     .enablePositionalOptions()
   withConfigOptions(command).action(async (options: ConfigOptions & { all?: boolean; json?: boolean }) => {
@@ -29,7 +29,7 @@ export function register(program: Command, terminal: Terminal): void {
     await printResult({ terminal, options }, rows, () => linesOf(rows))
     // Also without a terminal, as in `docker exec`, where no output would look like a failure.
     if (rows.length === 0 && !options.json)
-      terminal.note('all settings have their defaults; --all prints them')
+      terminal.note('all settings have their default values; use --all to show them')
     for (const { text } of config.notices) terminal.note(text)
   })
   registerGet(command, terminal)

@@ -48,7 +48,7 @@ Formats:
   for bytes, %% for a percent sign. Keys and values are written unchanged.
 
 Schemas:
-  Without a format, keys and values that have a schema in the registry are printed as JSON.
+  Unless you specify a format, keys and values with a registered schema are printed as JSON.
 
 Examples:
   loggerhead consume greetings
@@ -62,25 +62,25 @@ export function register(program: Command, terminal: Terminal): void {
     .command('consume')
     .description('print records, and wait for new ones until Ctrl-C')
     .argument('<topics...>', 'topics, or regular expressions with --regex')
-    .option('-o, --offset <offset>', 'where to start, and optionally where to end', 'start')
+    .option('-o, --offset <offset>', 'where to start, and optionally where to stop', 'start')
     .option('-p, --partitions <numbers>', 'only these partitions, separated by commas')
-    .option('-r, --regex', 'topics are regular expressions')
-    .option('-g, --group <name>', 'read as a member of this group, and commit offsets')
-    .option('--balancer <name>', `how the group assigns partitions: ${BALANCERS}; -b accepts it too`)
-    .option('--share <group>', 'read as a member of this share group, and accept what was printed')
-    .option('--release', 'with --share: release the records instead, so that they are delivered again')
-    .option('--reject', 'with --share: reject the records instead, which makes them dead letters')
-    .option('-f, --format <format>', `how to print a record, or json (default: ${DEFAULT_FORMAT})`)
-    .option('-n, --num <count>', 'exit after this number of records')
+    .option('-r, --regex', 'treat topics as regular expressions')
+    .option('-g, --group <name>', 'consume as a member of this consumer group, and commit offsets')
+    .option('--balancer <name>', `partition assignment strategy: ${BALANCERS}; also accepted by -b`)
+    .option('--share <group>', 'consume as a member of this share group, and accept each printed record')
+    .option('--release', 'with --share: release records for redelivery instead of accepting them')
+    .option('--reject', 'with --share: reject records, which makes them dead letters')
+    .option('-f, --format <format>', `output format for each record, or json (default: ${DEFAULT_FORMAT})`)
+    .option('-n, --num <count>', 'exit after this many records')
     .option('-e, --exit', 'exit when there are no more records')
     .option('--follow', 'wait for new records (the default)')
     .option('--meta-only', 'omit values from JSON')
-    .option('--decode', 'decode with schemas also in a format, and exit with 1 if that fails')
-    .option('--no-decode', 'ask no schema registry')
-    .option('--read-committed', 'omit records of transactions that are not committed')
+    .option('--decode', 'decode with schemas even when --format is set, and exit with 1 if decoding fails')
+    .option('--no-decode', 'do not use a schema registry')
+    .option('--read-committed', 'omit records of open and aborted transactions')
     .option('--rack <id>', 'read from replicas in this rack')
-    .option('--fetch-max-bytes <bytes>', 'maximum size of a response')
-    .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a response for each partition')
+    .option('--fetch-max-bytes <bytes>', 'maximum size of a fetch response')
+    .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a fetch response per partition')
     .option('--fetch-max-wait <ms>', 'how long the broker may wait for new records')
     .addHelpText('after', examples)
   withClusterFlags(withUrlOption(command, REGISTRY)).action((topics: string[], given: ConsumeOptions) => {
@@ -109,7 +109,7 @@ const notShared = /^--(?:partitions|group|balancer|read-committed|rack|fetch-.*)
 /** Returns the options for a share group, or undefined without `--share`. */
 function sharingFrom({ share: group, release, reject, offset }: ConsumeOptions, command: Command) {
   if (group === undefined) {
-    if (release || reject) throw new UsageError(`--${release ? 'release' : 'reject'} needs --share GROUP`)
+    if (release || reject) throw new UsageError(`--${release ? 'release' : 'reject'} requires --share GROUP`)
     return undefined
   }
   if (release && reject) throw new UsageError('--release and --reject cannot be combined')
@@ -155,7 +155,8 @@ type OnUnreadable = NonNullable<PartitionFetcherOptions['onUnreadable']>
 function warnUnreadable(terminal: Terminal): OnUnreadable {
   return ({ topic, partition }, error) => {
     terminal.note(
-      `${topic}-${partition} cannot be read and is skipped: ${withOwnCommand(kafkaText(error), terminal.command)}`,
+      `skipping ${topic}-${partition}, which cannot be read: ` +
+        `${withOwnCommand(kafkaText(error), terminal.command)}`,
     )
     terminal.exit(1)
   }

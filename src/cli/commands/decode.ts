@@ -15,12 +15,12 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('decode')
-    .description('print a Kafka message as JSON')
-    .argument('[name]', 'the name of the message, such as FetchRequest')
-    .argument('[version]', 'its version')
-    .argument('[hex...]', 'its bytes, without size and header')
-    .option('--jsonl', 'add "message" to each line {"name", "version", "hex"} of standard input')
-    .option('--json', 'print the message on one line, also on a terminal')
+    .description('decode a Kafka protocol message to JSON')
+    .argument('[name]', 'the message name, such as FetchRequest')
+    .argument('[version]', 'the message version')
+    .argument('[hex...]', 'the message bytes, without the size prefix and header')
+    .option('--jsonl', 'read {"name", "version", "hex"} lines from standard input, and add "message" to each')
+    .option('--json', 'print the message on one line, even on a terminal')
     .addHelpText('after', examples)
     .action((name, version, hex, options) => decode({ terminal, options }, name, version, hex))
 }
@@ -37,7 +37,7 @@ async function decode(
     return convertLines(terminal, decodeLine)
   }
   if (name === undefined || version === undefined || hex.length === 0) {
-    throw new UsageError('decode needs NAME VERSION HEX, or --jsonl; see loggerhead decode --help')
+    throw new UsageError('decode requires NAME VERSION HEX, or --jsonl; see loggerhead decode --help')
   }
   const message = decodeHexMessage(name, parseVersion(version), hex.join(''))
   await printResult(run, message, () => [JSON.stringify(message, null, terminal.showsResults ? 2 : 0)])

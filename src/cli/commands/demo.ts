@@ -5,7 +5,7 @@ import type { DemoOptions } from '../demo/demo.ts'
 import type { Terminal } from '../terminal.ts'
 
 const examples = `
-The brokers use the usual ports, or the next free ones. Ctrl-C stops them, and removes their data.
+The brokers use the default ports, or the next free ones. Ctrl-C stops them and deletes their data.
 
 Examples:
   loggerhead demo
@@ -16,10 +16,10 @@ export function register(program: Command, terminal: Terminal): void {
     .command('demo')
     .description('run three brokers with example traffic, to try out the console')
     .addHelpText('after', examples)
-    .option('-p, --port <port>', "the first broker's port for clients; the others count up")
-    .option('--host <host>', "listen on this address for Kafka's clients; 0.0.0.0 for all")
-    .option('--http-port <port>', "the port of the first broker's console; the others count up")
-    .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
+    .option('-p, --port <port>', 'client port of the first broker; the others use the following ports')
+    .option('--host <host>', 'address to listen on for Kafka clients; 0.0.0.0 for all')
+    .option('--http-port <port>', 'console port of the first broker; the others use the following ports')
+    .option('-s, --set <name=value>', 'override a setting; may be repeated', collectSetting, [])
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent', 'error')
     .option('--json', 'print the addresses and the log as JSON lines')
     .action(async (options: DemoOptions) => (await import('../demo/demo.ts')).runDemo(options, terminal))

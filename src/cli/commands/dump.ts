@@ -29,9 +29,9 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('dump')
-    .description('print files of a data folder, or the entries of an embedded store')
-    .argument('<file...>', 'logs, indexes, snapshots, checkpoints, journals, …, or the folder of a store')
-    .option('-r, --records', 'print the records of logs, not only the batches')
+    .description('print the files in a data directory, or the entries of an embedded store')
+    .argument('<file...>', 'logs, indexes, snapshots, checkpoints or journals, or the directory of a store')
+    .option('-r, --records', 'print individual records as well as batches')
     .option('--json', 'print each line as a JSON object')
     .addOption(asRootOption())
     .addHelpText('after', examples)

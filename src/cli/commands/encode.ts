@@ -14,11 +14,11 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('encode')
-    .description('print the bytes of a Kafka message given as JSON')
-    .argument('[name]', 'the name of the message, such as FetchRequest')
-    .argument('[version]', 'its version')
-    .argument('[json]', 'its fields, as printed by decode')
-    .option('--jsonl', 'add "hex" to each line {"name", "version", "message"} of standard input')
+    .description('encode a Kafka protocol message from JSON')
+    .argument('[name]', 'the message name, such as FetchRequest')
+    .argument('[version]', 'the message version')
+    .argument('[json]', 'the message fields, as printed by decode')
+    .option('--jsonl', 'read {"name", "version", "message"} lines from standard input, and add "hex" to each')
     .option('--json', 'print JSON')
     .addHelpText('after', examples)
     .action((name, version, json, options) => encode({ terminal, options }, name, version, json))
@@ -36,7 +36,7 @@ async function encode(
     return convertLines(terminal, encodeLine)
   }
   if (name === undefined || version === undefined || json === undefined) {
-    throw new UsageError('encode needs NAME VERSION JSON, or --jsonl; see loggerhead encode --help')
+    throw new UsageError('encode requires NAME VERSION JSON, or --jsonl; see loggerhead encode --help')
   }
   const hex = encodeHexMessage(name, parseVersion(version), parseJsonInput(json))
   await printResult(run, { hex }, () => [hex])

@@ -26,8 +26,8 @@ const [DEFAULT_TOKEN] = SUPPORTED_FLAGS['initial-cluster-token']
 const JSON_LOG = Object.entries({ 'log-format': 'json', 'log-outputs': 'stdout' })
 
 const examples = `
-Every flag can also be a variable, such as ETCD_DATA_DIR. The other flags of etcd are accepted if they have no
-effect here, and refused if they ask for something that is not supported.
+Every flag can also be set as an environment variable, such as ETCD_DATA_DIR. Other etcd flags are accepted
+if they have no effect here, and rejected if they require an unsupported feature.
 
 Examples:
   loggerhead etcd
@@ -40,8 +40,8 @@ export function register(program: Command, terminal: Terminal): void {
   program.enablePositionalOptions()
   const command = program
     .command('etcd')
-    .description('run a node that serves only the key-value store, with the flags of etcd')
-    .option('--version', 'print the version of etcd whose API is served')
+    .description("run a node that serves only the key-value store, using etcd's flags")
+    .option('--version', 'print the etcd version whose API is served')
     .addOption(
       new Option('--json', 'log JSON lines to standard output').conflicts(['logFormat', 'logOutputs']),
     )
@@ -98,9 +98,9 @@ async function start(run: CommandRun<RootOptions>, given: ReadonlyMap<string, st
   const level = config.value('loggerhead.log.level')
   const logger = createLogger({ level, pretty, write: logOutput(texts['log-outputs']) })
   if (ignored.length > 0)
-    logger.warn({ event: 'ignored-flags', flags: ignored }, `without effect here: ${ignored.join(', ')}`)
+    logger.warn({ event: 'ignored-flags', flags: ignored }, `ignored flags: ${ignored.join(', ')}`)
   if (config.quorum && !areAllLocal(config.quorum) && texts['initial-cluster-token'] === DEFAULT_TOKEN) {
-    const text = 'everyone who can reach --listen-peer-urls can join: set --initial-cluster-token to a secret'
+    const text = 'anyone who can reach --listen-peer-urls can join: set --initial-cluster-token to a secret'
     logger.warn({ event: 'open-cluster' }, text)
   }
   for (const notice of config.notices) logger[notice.level]({ event: 'config' }, notice.text)
@@ -117,8 +117,8 @@ async function start(run: CommandRun<RootOptions>, given: ReadonlyMap<string, st
     onLocked,
   }).catch(error => {
     if (!(error instanceof NotSingleError)) throw error
-    const remedy = 'Unlike etcd, it needs --initial-cluster and --initial-cluster-token for each start'
-    throw new UsageError(`${folderOf(read)} belongs to a member of a cluster. ${remedy}`)
+    const remedy = 'Unlike etcd, it requires --initial-cluster and --initial-cluster-token on every start'
+    throw new UsageError(`${folderOf(read)} belongs to a cluster member. ${remedy}`)
   })
   const places = { clients: served.ports.kv, metrics: served.http, data: config.logDirs }
   let endUpgrade = () => {}

@@ -45,7 +45,7 @@ test('the options volumes and files open the ports, and env leads the commands t
 
 test('a volume is created, changed, rolled back and deleted', async () => {
   const { cli, run } = await open()
-  expect(await run('volume create db --size 1.5G')).toEqual(['volume db is created, with 1.5 GiB'])
+  expect(await run('volume create db --size 1.5G')).toEqual(['volume db was created with a size of 1.5 GiB'])
   expect(await run('volume describe db')).toEqual(
     expect.arrayContaining([
       'allows ::1 127.0.0.0/8',
@@ -54,15 +54,15 @@ test('a volume is created, changed, rolled back and deleted', async () => {
   )
   for (const line of ['resize db 2GiB', 'allow db --allow fd00::/8:ro --allow 10.0.0.7'])
     await run(`volume ${line}`)
-  expect(await run('volume release db')).toEqual(['volume db has no fenced holders now'])
-  expect(await run('volume release db --force')).toEqual(['volume db has no holder now'])
+  expect(await run('volume release db')).toEqual(['volume db no longer has fenced holders'])
+  expect(await run('volume release db --force')).toEqual(['volume db no longer has a holder'])
   for (const name of ['one', 'two', 'three']) await run(`volume snapshot db ${name}`)
   await run('volume delete-snapshot db one')
   for (const line of ['rollback db two', 'delete-snapshot db two', 'delete db'])
     expect(await cli(`volume ${line}`, { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1, lines: [] })
   expect(await run('volume rollback db two')).toEqual([
-    'volume db is rolled back to two',
-    'snapshot three is deleted',
+    'volume db was rolled back to two',
+    'snapshot three was deleted',
   ])
   expect(JSON.parse((await run('volume describe db --json'))[0]!)).toMatchObject({
     size: 2 ** 31,
@@ -87,7 +87,7 @@ test('a file system gets a quota and an address list, and prints its mount comma
   await run('files resize up none')
   expect((await run('files list'))[1]).toMatch(/^up - 0 B 1 /)
   expect((await run('files mount-command up'))[0]).toMatch(/,port=(\d+),mountport=\1,nolock localhost:\/up /)
-  expect(await run('files delete up')).toEqual(['file system up is deleted'])
+  expect(await run('files delete up')).toEqual(['file system up was deleted'])
 })
 
 test('create warns when the volumes exceed half of the disk', async () => {

@@ -93,7 +93,7 @@ export function commandsFor(parent: Command, kind: ExportCommandKind, terminal: 
   const withRules = (command: Command, more = '') =>
     command.option(
       `--allow <${kind.rule}>`,
-      `addresses that may use it; may be repeated${more}`,
+      `addresses that may access it; may be repeated${more}`,
       collectRepeated,
       [],
     )
@@ -107,22 +107,22 @@ export function commandsFor(parent: Command, kind: ExportCommandKind, terminal: 
     )
     add(
       'describe',
-      'show its state, its address list, and the command for Linux',
+      `show a ${noun}'s state, its allowed addresses, and the Linux command to use it`,
       async ({ describe, print }) => {
         const view = await describe()
         await print(view, ...describeLines(kind, view))
       },
     )
-    withRules(add('allow', 'replace its address list', allow))
+    withRules(add('allow', `replace the list of addresses that may access a ${noun}`, allow))
   }
   const addDelete = () =>
-    add('delete', 'delete it with all its data; on a terminal, ask first', async run => {
+    add('delete', `delete a ${noun} and all its data; asks for confirmation on a terminal`, async run => {
       if (!(await run.accepts(`the data of ${run.name} cannot be restored`, `Delete the ${noun}?`))) return
       await run.send('DELETE')
-      await run.print({ name: run.name }, `${noun} ${run.name} is deleted`)
+      await run.print({ name: run.name }, `${noun} ${run.name} was deleted`)
     })
-      .option('--force', 'delete it although it is in use, or has no leader')
-      .option('--yes', 'do not ask')
+      .option('--force', 'delete it even if it is in use or has no leader')
+      .option('--yes', 'skip the confirmation prompt')
   return { add, withRules, addShared, addDelete }
 }
 
@@ -156,7 +156,7 @@ function runOf(
 
 async function allow({ options, change }: ExportCommandRun): Promise<void> {
   const rules = parseAllowRules(options)
-  if (!rules) throw new UsageError('name the addresses with --allow, such as --allow 10.0.0.0/24')
+  if (!rules) throw new UsageError('specify the addresses with --allow, such as --allow 10.0.0.0/24')
   await change('configure', { rules }, 'has a new address list')
 }
 
@@ -206,7 +206,7 @@ function describeLines(kind: ExportCommandKind, view: ExportView): string[] {
     ['name', name],
     ...columnsOf(kind).map(([heading, cell]) => [heading, cell(view)] as const),
     ...(fenced.length > 0 ? [['fenced', { alert: fenced.join(' ') }] as const] : []),
-    ['allows', list.join(' ') || { alert: 'nobody: name the addresses with the command `allow`' }],
+    ['allows', list.join(' ') || { alert: 'nobody: add addresses with the `allow` command' }],
     ['command', command],
   ])
   const rows = snapshots.map(one => [one.name, bytesText(one.size), timeText(one.createdMs)])

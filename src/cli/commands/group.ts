@@ -24,9 +24,9 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const group = program
     .command('group')
-    .description('show groups, move their offsets, delete groups')
+    .description('inspect and delete groups, and reset their offsets')
     .addHelpText('after', examples)
-  const list = group.command('list').description('list the groups of all brokers')
+  const list = group.command('list').description('list all groups')
   clusterAction(terminal, list, printGroupList)
   clusterAction(
     terminal,
@@ -37,16 +37,16 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     group
       .command('seek')
-      .description('move the offsets of a group without members')
+      .description('reset the offsets of a group that has no active members')
       .argument('<group>', 'the group')
       .option('--to <offset>', 'start, end, 47, +10 (10 after the start), -10 (10 before the end) or @TIME')
       .option('--to-group <group>', 'copy the offsets of another group')
-      .option('--to-file <path>', 'read the offsets from a file with lines topic:partition:offset')
+      .option('--to-file <path>', 'read the offsets from a file of topic:partition:offset lines')
       .option(
         '--topics <names>',
-        'only these topics, separated by commas (default: all in which it has an offset)',
+        'only these topics, separated by commas (default: all with committed offsets)',
       )
-      .option('--share', 'create a missing group as a share group')
+      .option('--share', 'if the group does not exist, create it as a share group')
       .option('--dry', 'show the changes without making them'),
     seekGroup,
   )
@@ -56,7 +56,7 @@ export function register(program: Command, terminal: Terminal): void {
     withPartitionsOption(
       group
         .command('delete-offsets')
-        .description('delete the offsets of a group for topics that its members do not read')
+        .description("delete a group's offsets for topics that its members do not consume")
         .argument('<group>', 'the group')
         .requiredOption('--topics <names>', 'the topics, separated by commas'),
     ),
@@ -67,7 +67,7 @@ export function register(program: Command, terminal: Terminal): void {
     withDeleteOptions(
       group
         .command('delete')
-        .description('delete groups without members, and their offsets')
+        .description('delete groups that have no active members, and their offsets')
         .argument('<groups...>', 'groups, or regular expressions with --regex'),
     ),
     removeGroups,
@@ -77,9 +77,9 @@ export function register(program: Command, terminal: Terminal): void {
 function redriveCommand(group: Command): Command {
   return group
     .command('redrive')
-    .description('send the new dead letters of a share group back to their topics')
+    .description("send a share group's new dead letters back to their original topics")
     .argument('<group>', 'the share group')
     .option('--to <topic>', 'send them to this topic instead')
-    .option('--force', 'send them even if other groups read their topics, and get them again')
-    .option('--dry', 'count the letters without sending them')
+    .option('--force', 'send them even if other groups consume those topics and will receive them again')
+    .option('--dry', 'count the dead letters without sending them')
 }

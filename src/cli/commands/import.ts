@@ -28,8 +28,8 @@ interface ImportCommandOptions extends RootOptions {
 
 const examples = `
 Kafka must be stopped. Topics keep their ids, partitions, settings and records, and
-groups keep their offsets and members. Kafka's own metadata stays in the folder, so
-that --undo can return everything to Kafka. docs/guides/import.md has the procedure.
+groups keep their offsets and members. Kafka's own metadata is preserved, so --undo
+can return everything to Kafka. See docs/guides/import.md for the procedure.
 
 Examples:
   loggerhead import --config server.properties      all log.dirs in this file
@@ -39,7 +39,7 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('import')
-    .description('take over the data folders of a stopped Apache Kafka, or return them')
+    .description('import the data directories of a stopped Apache Kafka broker, or undo an import')
     .argument('[dir...]', 'all log.dirs of one Kafka broker, and its metadata.log.dir')
     .option(
       '-c, --config <file>',
@@ -47,7 +47,7 @@ export function register(program: Command, terminal: Terminal): void {
       collectRepeated,
       [],
     )
-    .option('--undo', 'return the folders to Kafka, with all records written since')
+    .option('--undo', 'return the directories to Kafka, including records written since the import')
     .addOption(asRootOption())
     .option('--json', 'print JSON')
     .addHelpText('after', examples)
@@ -64,7 +64,7 @@ async function importFolders(
   const hasConfig = options.config.length > 0
   if (dirs.length === 0 && !hasConfig)
     throw new UsageError(
-      "import: name the folders in Kafka's log.dirs, or its server.properties with --config",
+      "import: specify the directories in Kafka's log.dirs, or its server.properties with --config",
     )
   const roots = (dirs.length > 0 ? dirs : config.logDirs).map(dir => resolve(dir))
   const metadataDir = hasConfig ? config.text('metadata.log.dir') : null
@@ -109,42 +109,45 @@ function* importedLines(imported: KafkaImportResult, authorizer: string): Iterab
   const { topics, partitions, nodeId, clusterId, accessRules, users } = imported
   yield `imported ${topics} topics with ${partitions} partitions of node ${nodeId}, cluster ${clusterId}`
   if (!imported.hasMetadata)
-    yield "Kafka's cluster metadata is missing, so the settings of topics are lost; is there a metadata.log.dir?"
+    yield "Kafka's cluster metadata is missing, so topic settings are lost; is there a metadata.log.dir?"
   const notes: [names: readonly string[], text: string][] = [
     [imported.unlisted, "not in Kafka's metadata; all records are kept until you set retention.ms"],
     [
       imported.keeping,
-      "retention was set in Kafka's server.properties, which was not given (--config); all records are kept until you set retention.ms",
+      "retention was set in Kafka's server.properties, which was not provided (--config); all records are " +
+        'kept until you set retention.ms',
     ],
     [
       imported.untiered,
-      "tiered in Kafka; the records that are only in Kafka's remote storage cannot be read, and tiering is off until you set remote.storage.enable",
+      "tiered in Kafka; the records that are only in Kafka's remote storage cannot be read, and tiering is " +
+        'disabled until you set remote.storage.enable',
     ],
     [
       imported.replicated,
-      'also on other brokers; records are missing if this one was not in sync, or stopped before the producers',
+      'also replicated on other brokers; records are missing if this one was not in sync, or stopped ' +
+        'before the producers',
     ],
-    [imported.missing, 'partitions offline because they are in none of the folders'],
+    [imported.missing, 'partitions offline because they are in none of the directories'],
     [
       imported.emptied,
-      'partitions of internal topics that start empty because they are in none of the folders',
+      'partitions of internal topics that start empty because they are in none of the directories',
     ],
-    [imported.elsewhere, 'topics skipped because none of their partitions are in the folders'],
-    [imported.strays, 'folders of deleted topics, kept but not served'],
+    [imported.elsewhere, 'topics skipped because none of their partitions are in the directories'],
+    [imported.strays, 'directories of deleted topics, kept but not served'],
   ]
   for (const [names, text] of notes) if (names.length > 0) yield `${text}: ${namesText(names)}`
   if (users > 0) yield `users with passwords: ${users}`
   if (accessRules > 0) {
     const isChecked = authorizer !== ''
     const hint = isChecked ? '' : '; they have no effect until you set authorizer.class.name and super.users'
-    yield `access rules: ${accessRules}${hint}`
+    yield `ACLs: ${accessRules}${hint}`
   }
 }
 
 function* returnedLines(roots: readonly string[], unknown: readonly string[]): Iterable<string> {
   yield `${roots.join(' and ')} ${roots.length > 1 ? 'belong' : 'belongs'} to Apache Kafka again`
   if (unknown.length > 0)
-    yield `topics that Kafka does not know because they were created after the import: ${namesText(unknown)}`
+    yield `topics unknown to Kafka because they were created after the import: ${namesText(unknown)}`
   if (unknown.includes(SHARE_STATE_TOPIC))
     yield 'share groups deliver nothing until you set their offsets with `loggerhead group seek`'
 }

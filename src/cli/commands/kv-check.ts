@@ -24,20 +24,20 @@ interface CheckOptions extends RootOptions {
 type Summary = Omit<KvSummary, 'shard'> | { readonly regions: readonly RegionSummary[] }
 
 const examples = `
-The last line has the hash that etcdctl endpoint hashkv prints. The brokers of a cluster have the
-same one at the same revision. loggerhead check checks the whole folder.
+The last line shows the same hash as etcdctl endpoint hashkv. All brokers in a cluster have the
+same hash at the same revision. To check the entire data directory, use loggerhead check.
 
 Examples:
   loggerhead kv check /var/lib/loggerhead
-  loggerhead kv check data/1     the first broker of a cluster that --nodes has started`
+  loggerhead kv check data/1     the first broker of a cluster started with --nodes`
 
 /** Adds the command to those of `loggerhead kv`. */
 export function addCheckCommand(kv: Command, terminal: Terminal): void {
   // `kv.command` would add the options of etcdctl's commands, and their exit codes.
   const command = new Command('check')
     .copyInheritedSettings(kv)
-    .description('check the store of a stopped broker; the exit code is 1 if there is damage')
-    .argument('<dir>', 'the data folder')
+    .description('check the key-value store of a stopped broker for corruption; exits with 1 if any is found')
+    .argument('<dir>', 'the data directory')
     .addHelpText('after', examples)
     .addOption(asRootOption())
     .option('--json', 'print JSON')
@@ -93,7 +93,10 @@ async function readStore(world: World, dir: string, problems: string[]): Promise
     import('../../kv/regions/regions-check.ts'),
   ])
   const root = await openFound(world, `${dir}/${KV_ENGINE_FOLDER}`)
-  if (!root) throw new InputError(`${dir} has no key-value store, or its next start builds it from the log`)
+  if (!root)
+    throw new InputError(
+      `${dir} has no key-value store, or the store will be rebuilt from the log on the next start`,
+    )
   const report = (problem: string) => problems.push(problem)
   let others: KeyValueEngine | undefined
   try {

@@ -33,7 +33,7 @@ test('creates, shows and deletes a mirror, which follows a restore of the store'
   const changes = lines.map(line => JSON.parse(line)).map(({ key, value }) => `${key}=${value}`)
   expect(changes).toEqual(['app/a=new', 'app/b=new', 'app/b=null', 'app/a=old'])
 
-  expect((await mirror('delete', 'm')).lines).toEqual(['mirror m is deleted'])
+  expect((await mirror('delete', 'm')).lines).toEqual(['mirror m was deleted'])
   expect(await mirror('describe', 'm')).toMatchObject({
     code: 1,
     notes: [expect.stringContaining('no mirror m')],

@@ -51,9 +51,9 @@ test('explains a split at a boundary, a merge of regions that are apart, and a m
 test.each([
   [['list', 'x'], 128, 'takes no arguments'],
   [['split'], 128, 'the first key of the new region'],
-  [['merge', '1'], 128, 'the ids of two neighbours'],
-  [['merge', '1', 'x'], 128, '"x" is no id of a region'],
-  [['move', '1', '2,'], 128, '"" is no id of a broker'],
+  [['merge', '1'], 128, 'the ids of two adjacent regions'],
+  [['merge', '1', 'x'], 128, '"x" is not a region id'],
+  [['move', '1', '2,'], 128, '"" is not a broker id'],
   [['split', 'm', '-w', 'table'], 4, 'table not supported'],
 ])('refuses %j before it connects', async (args, code, reason) => {
   expect(await runCommand(['kv', 'region', ...args, '--endpoints', '127.0.0.1:1'])).toMatchObject({

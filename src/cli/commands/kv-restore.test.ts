@@ -134,5 +134,8 @@ test('refuses the settings of a cluster', async () => {
     'controller.quorum.voters=1@localhost:1,2@localhost:2,3@localhost:3',
   ]
   const { code, notes } = await restore(saved, ...settings.flatMap(setting => ['--set', setting]))
-  expect({ code, notes }).toEqual({ code: 1, notes: [expect.stringContaining('are those of a cluster')] })
+  expect({ code, notes }).toEqual({
+    code: 1,
+    notes: [expect.stringContaining('must belong to a single broker, not a cluster')],
+  })
 })

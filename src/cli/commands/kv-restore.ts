@@ -34,13 +34,13 @@ interface RestoreOptions extends ConfigOptions, ClusterFlags, RootOptions {
 }
 
 const examples = `
-FILE is a snapshot that etcdctl has saved, from etcd or from Loggerhead. Keys, values,
-their revisions and leases are as they were. The snapshot goes to a running broker or
-cluster. With --data, --config or --set, it goes to the folder of a broker that is stopped.
+FILE is a snapshot saved by etcdctl from etcd or Loggerhead. Keys, values, their revisions
+and leases are preserved. By default, the snapshot is restored into a running broker or cluster.
+With --data, --config or --set, it is restored into the data directory of a stopped broker.
 
-Clients may have seen revisions after those of the snapshot. So the revision of the store
-jumps, and the history counts as compacted. If nothing was written after the snapshot,
---keep-revision keeps both.
+Clients may have seen revisions newer than the snapshot, so the store's revision is bumped
+and its history is marked as compacted. If nothing was written after the snapshot,
+use --keep-revision to preserve both.
 
 Examples:
   etcdctl snapshot save etcd.db
@@ -52,12 +52,12 @@ export function addRestoreCommand(kv: Command, terminal: Terminal): void {
   // `kv.command` would add the options of etcdctl's commands, and their exit codes.
   const command = new Command('restore')
     .copyInheritedSettings(kv)
-    .description('fill the store with a snapshot of etcd')
-    .argument('<file>', 'the snapshot')
+    .description('restore the store from an etcd snapshot')
+    .argument('<file>', 'the snapshot file')
     .addHelpText('after', examples)
   withFolderOptions(withClusterFlags(withUrlOption(command, KV_STORE)))
-    .option('--replace', 'remove the keys that the store has')
-    .option('--keep-revision', 'continue at the revision of the snapshot, with its history')
+    .option('--replace', 'delete the existing keys')
+    .option('--keep-revision', "continue from the snapshot's revision, and keep its history")
     .option('--skip-hash-check', "accept a file without a checksum, such as etcd's own member/snap/db")
     .addOption(asRootOption())
     .action((file: string) => restore({ terminal, options: optionsOf<RestoreOptions>(command) }, file))
@@ -102,7 +102,7 @@ async function fillRunning(
   } catch (error) {
     if (isUnimplemented(error))
       throw new InputError(
-        'only Loggerhead can be filled while it runs: for etcd, use etcdutl snapshot restore',
+        'only Loggerhead can be restored while it is running: for etcd, use etcdutl snapshot restore',
       )
     throw isError(error) && error.name.startsWith('Rpc') ? new InputError(reasonOf(error)) : error
   } finally {
@@ -145,7 +145,8 @@ async function fillFolder(
 }
 
 const OF_CLUSTER =
-  'are those of a cluster, not of one broker: start the cluster, and name its brokers with --endpoints'
+  'must belong to a single broker, not a cluster: start the cluster, and specify its brokers with ' +
+  '--endpoints'
 const ALL = Buffer.of(0)
 const EVERY_KEY = { key: ALL, rangeEnd: ALL, countOnly: true }
 /** Time in milliseconds for a part of a snapshot. */
@@ -209,7 +210,7 @@ async function fill(
     throw new InputError(
       restored === 0
         ? 'the key-value store is not empty: restore into another one, or add --replace'
-        : 'somebody else has written to the store: stop its clients, and restore again with --replace',
+        : 'another client has written to the store: stop its clients, and restore again with --replace',
     )
   } finally {
     progress.end()

@@ -19,7 +19,7 @@ test('move-leader names both members, and an error if there is no such member', 
   })
   expect((await run('move-leader', 'ff')).notes).toEqual(['Error: etcdserver: bad leader transferee'])
   expect((await run('move-leader')).notes).toEqual(['Error: move-leader command needs 1 argument'])
-  expect((await run('move-leader', 'x')).notes).toEqual([expect.stringContaining('"x" is no id of a member')])
+  expect((await run('move-leader', 'x')).notes).toEqual([expect.stringContaining('"x" is not a member id')])
 })
 
 test('the other options of etcdctl for the connection are accepted', async () => {
@@ -35,7 +35,7 @@ test('the other options of etcdctl for the connection are accepted', async () =>
 })
 
 test('discovery is refused, and so is a server without TLS if that is demanded', async () => {
-  const refusal = [expect.stringContaining('--discovery-srv: brokers are not looked up in DNS')]
+  const refusal = [expect.stringContaining('--discovery-srv: DNS discovery is not supported')]
   expect((await run('get', 'a', '-d', 'example.com')).notes).toEqual(refusal)
   expect((await run('get', 'a', '--insecure-transport=false')).notes).toEqual([
     expect.stringContaining('it is not using TLS'),
@@ -46,6 +46,6 @@ test('asks for the password of a login, and twice for that of a new user', async
   const args = ['kv', 'user', 'add', 'ann', '--user', 'root', '--endpoints', broker.kvUrl]
   expect(await runCommand(args, { secrets: ['new', 'new', 'old'] })).toMatchObject({
     lines: ['User ann created'],
-    notes: ['new password for ann: ', 'the same password again: ', 'password for root: '],
+    notes: ['new password for ann: ', 'confirm the password: ', 'password for root: '],
   })
 })

@@ -20,9 +20,9 @@ import { addCheckCommand } from './kv-check.ts'
 import { addRestoreCommand } from './kv-restore.ts'
 
 const examples = `
-The commands have the arguments, options, output and exit codes of etcdctl. They work with any etcd, too.
-They find the store with --brokers or a profile, as other commands do. --endpoints and the variables of
-etcdctl, such as ETCDCTL_ENDPOINTS, name it directly. If nothing names it, it is 127.0.0.1:2379.
+These commands have the same arguments, options, output and exit codes as etcdctl, and also work with etcd.
+They discover the store through --brokers or a profile. To connect to it directly, use --endpoints or
+etcdctl's environment variables, such as ETCDCTL_ENDPOINTS. The default is 127.0.0.1:2379.
 
 Examples:
   loggerhead start
@@ -35,7 +35,7 @@ export function register(program: Command, terminal: Terminal): void {
   // Otherwise the program would remove the separator -- before the subcommand sees it.
   program.enablePositionalOptions()
   const kv = new EtcdctlCommand('kv').copyInheritedSettings(program) as EtcdctlCommand
-  kv.description('read, write and watch keys, with the commands of etcdctl').addHelpText('after', examples)
+  kv.description('read, write and watch keys with etcdctl-compatible commands').addHelpText('after', examples)
   program.addCommand(kv)
   addKeyCommands(kv, terminal)
   addTransactionCommand(kv, terminal)

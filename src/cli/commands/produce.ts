@@ -42,8 +42,8 @@ interface ProduceOptions extends ClusterFlags {
 }
 
 const examples = `
-The format splits the input into records. A field ends where the next text of the
-format begins, or has the length that precedes it:
+The format splits the input into records. A field ends at the next literal text in the
+format, unless it is preceded by its length:
   %k key, %v value, %h{%k:%v,} headers, %p partition, %d timestamp, %K %V %H lengths
 
 Examples:
@@ -62,29 +62,29 @@ export function register(program: Command, terminal: Terminal): void {
     .argument('<topic>', 'the topic')
     .argument('[files...]', 'files to read instead of standard input, each as @PATH')
     .option('-z, --compression <codec>', `${Object.keys(Compression).join(', ')}`, 'none')
-    .option('--compression-level <level>', 'the level for gzip or zstd')
-    .option('-p, --partition <number>', 'send to this partition, whatever the key')
+    .option('--compression-level <level>', 'compression level for gzip or zstd')
+    .option('-p, --partition <number>', 'send to this partition, regardless of the key')
     .option('-f, --format <format>', 'how to split the input into records', '%v\\n')
-    .option('-o, --output-format <format>', 'print this for each record that is stored')
+    .option('-o, --output-format <format>', 'print each stored record in this format')
     .option('-H, --header <key:value>', 'add a header to each record; may be repeated', collectHeader, [])
-    .option('-k, --key <key>', 'the key, unless the format has one')
+    .option('-k, --key <key>', 'record key, unless the format contains one')
     .option('-Z, --tombstone', 'send empty values as null')
-    .option('-n, --num <count>', 'send each record this number of times', '1')
-    .option('-t, --timestamp <time>', `the timestamp, unless the format has one: ${TIME_EXAMPLES}`)
+    .option('-n, --num <count>', 'send each record this many times', '1')
+    .option('-t, --timestamp <time>', `record timestamp, unless the format contains one: ${TIME_EXAMPLES}`)
     .option(
       '--schema <subject>',
-      'encode values from JSON with the latest schema of a subject, or with an id',
+      'encode JSON values with the latest schema of this subject, or with this schema id',
     )
-    .option('--key-schema <subject>', 'the same for keys')
-    .option('--message <name>', 'the message of Protobuf for values (default: the first one)')
+    .option('--key-schema <subject>', 'like --schema, for keys')
+    .option('--message <name>', 'Protobuf message type for values (default: the first in the schema)')
     .option('--acks <acks>', 'all, 1 or 0', 'all')
-    .option('--allow-auto-topic-creation', 'let the broker create the topic')
+    .option('--allow-auto-topic-creation', 'let the broker create the topic if it does not exist')
     .addHelpText('after', examples)
   withClusterFlags(withUrlOption(command, REGISTRY)).action(
     (topic: string, files: string[], options: ProduceOptions) => {
       const stray = files.find(file => !file.startsWith('@'))
       if (stray === undefined) return produce(topic, files, options, terminal)
-      throw new UsageError(`${stray}: give records on standard input or as @FILE, as in echo ${stray} | …`)
+      throw new UsageError(`${stray}: pass records on standard input or as @FILE, as in echo ${stray} | …`)
     },
   )
 }
@@ -154,7 +154,7 @@ async function encoderFrom(
   terminal: Terminal,
 ): Promise<(record: OutgoingRecord) => OutgoingRecord> {
   if (options.message !== undefined && options.schema === undefined)
-    throw new UsageError('--message needs --schema')
+    throw new UsageError('--message requires --schema')
   if (options.schema === undefined && options.keySchema === undefined) return record => record
   const encode = await (await import('../schemas/record-schemas.ts')).openEncoder(topic, options, terminal)
   return record => ({ ...record, ...encode(record) })

@@ -86,12 +86,12 @@ test('a command fails rather than guess a cluster', async () => {
     '--profile and --brokers both',
   )
   await expect(target({}, { LOGGERHEAD_PROFILE: 'prod', LOGGERHEAD_BROKERS: 'other:1' })).rejects.toThrow(
-    'both name a cluster',
+    'both specify a cluster',
   )
   await expect(target({ profile: 'prd' })).rejects.toThrow('no profile prd (--profile), did you mean prod?')
   await expect(target({ profile: '' })).rejects.toThrow('there is no profile')
   writeFileSync(fileOf('test'), '')
-  await expect(target({})).rejects.toThrow('the profile test names no cluster')
+  await expect(target({})).rejects.toThrow('the profile test does not specify a cluster')
   rmSync(fileOf('test'))
   await expect(target({})).rejects.toThrow('there is no profile test (loggerhead profile use)')
   await cli('profile use --none')
@@ -125,7 +125,7 @@ test('a file without an address does not lead from the profile in use to localho
   const commandConfig = join(home, 'empty.properties')
   writeFileSync(commandConfig, '')
   await expect(target({ commandConfig })).rejects.toThrow(
-    'the place of the profile test, but names no cluster',
+    'overrides the profile test, but does not specify a cluster',
   )
   expect(await target({ commandConfig, brokers: 'other:1' })).toBe('other:1')
   const notesOf = async (line: string) =>
@@ -136,7 +136,7 @@ test('a file without an address does not lead from the profile in use to localho
         commandConfig,
       )
     ).notes.join()
-  expect(await notesOf('topic list')).toContain('names no cluster')
+  expect(await notesOf('topic list')).toContain('does not specify a cluster')
   expect(await notesOf('schema list')).toContain('127.0.0.1:1')
   expect(await notesOf('schema list --schema-registry-url http://127.0.0.1:2')).toContain('127.0.0.1:2')
 })
@@ -176,12 +176,12 @@ test('a new profile takes nothing from the variables', async () => {
 test('refuses a profile that could not work, or would replace another one', async () => {
   const { cli } = await newUser()
   for (const [line, text] of [
-    ['../x -b a:1', 'not a valid name'],
-    ['Prod -b a:1', 'the profile prod exists already'],
-    ['x', 'name it with --brokers'],
+    ['../x -b a:1', 'not a valid profile name'],
+    ['Prod -b a:1', 'the profile prod already exists'],
+    ['x', 'address: specify it with --brokers'],
     ['x -b a:b', 'must be host:port'],
     ['x -b a:1 --tls-ca /none', 'cannot be read'],
-    ['x -b a:1 --save-password', 'needs --user'],
+    ['x -b a:1 --save-password', 'requires --user'],
   ])
     expect(await cli(`profile create ${line}`)).toMatchObject({
       code: 2,

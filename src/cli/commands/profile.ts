@@ -37,46 +37,49 @@ Examples:
   loggerhead profile create lab -b lab.example:9092 --tls-fingerprint sha256:… --user alice
   loggerhead profile create cloud --command-config client.properties
   loggerhead topic list --profile prod
-  loggerhead profile use staging            for all commands that name no cluster
+  loggerhead profile use staging            make it the default
   export LOGGERHEAD_PROFILE=staging         the same, but only in this shell`
 
 export function register(program: Command, terminal: Terminal): void {
   const profile = program
     .command('profile')
-    .description('save the address and the login of a cluster under a name')
+    .description("save a cluster's address and credentials as a named profile")
     .addHelpText('after', examples)
   withSecurityOptions(
     profile
       .command('create')
-      .description('save a profile; commands use it only after you have chosen it')
-      .argument('<name>', 'the name of the profile')
+      .description('save a profile, without making it the default')
+      .argument('<name>', 'the profile name')
       .option('-b, --brokers <list>', 'host:port, separated by commas')
-      .option('--schema-registry-url <url>', "the schema registry, if it is not the brokers' own")
-      .option('--events-url <url>', 'the event bus, if its port is mapped to another one')
-      .option('--http-url <url>', 'the HTTP port of a broker, likewise')
-      .option('--endpoints <list>', 'the key-value store, likewise')
+      .option('--schema-registry-url <url>', 'URL of an external schema registry')
+      .option('--events-url <url>', 'URL of the event bus, if its port is remapped')
+      .option('--http-url <url>', "URL of a broker's HTTP port, if it is remapped")
+      .option('--endpoints <list>', 'endpoints of the key-value store, if its port is remapped')
       .option('--timeout <seconds>', 'with --tls-fingerprint: how long to wait for a broker (default: 10)')
-      .option('--save-password', "save the user's password too, which is typed or on standard input")
-      .option('--protected', 'let only --profile choose this profile, and no default')
+      .option(
+        '--save-password',
+        "also save the user's password; prompts for it, or reads it from standard input",
+      )
+      .option('--protected', 'require an explicit --profile to use this profile; it cannot be the default')
       .option('--replace', 'replace the profile if it exists')
       .option('--json', 'print JSON'),
   ).action((name: string, options: CreateOptions) => createProfile(terminal, name, options))
   profile
     .command('list')
-    .description('list the profiles, and mark the one that commands use')
+    .description('list the profiles, and mark the current one')
     .option('--json', 'print JSON')
     .action((options: OutputOptions) => listProfiles(terminal, options))
   profile
     .command('show')
-    .description('show the settings of a profile, without secrets')
-    .argument('[profile]', 'the profile (default: the one that commands use)')
+    .description("show a profile's settings, without secrets")
+    .argument('[profile]', 'the profile (default: the current one)')
     .option('--json', 'print JSON')
     .action((name: string | undefined, options: OutputOptions) => showProfile(terminal, name, options))
   profile
     .command('use')
-    .description('choose the profile for commands that name no cluster')
+    .description('set the default profile')
     .argument('[profile]', 'the profile')
-    .option('--none', 'use no profile, and so localhost:9092')
+    .option('--none', 'clear the default profile, and use localhost:9092')
     .option('--json', 'print JSON')
     .action(async (name: string | undefined, options: OutputOptions & { none?: boolean }) => {
       await useProfile(terminal, name, options.none ?? false)
@@ -84,7 +87,7 @@ export function register(program: Command, terminal: Terminal): void {
     })
   profile
     .command('delete')
-    .description('delete a profile; its cluster does not change')
+    .description('delete a profile; does not affect its cluster')
     .argument('<profile>', 'the profile')
     .option('--json', 'print JSON')
     .action(async (name: string, options: OutputOptions) => {
@@ -92,7 +95,8 @@ export function register(program: Command, terminal: Terminal): void {
       await folder.delete(name)
       terminal.note(`deleted the profile ${name}`)
       const advice =
-        'it was in use: choose another one with loggerhead profile use, or localhost with its --none'
+        'it was the default profile: choose another with loggerhead profile use, or pass --none to it to ' +
+        'use localhost'
       if ((await folder.current()) === name) terminal.note(withOwnCommand(advice, terminal.command))
       await printResult({ terminal, options }, { name }, () => [])
     })
@@ -104,11 +108,11 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   // Names that differ only in case are the same file on macOS and Windows.
   const taken = (await folder.names()).find(one => one.toLowerCase() === name.toLowerCase())
   if (taken !== undefined && !options.replace)
-    throw new UsageError(`the profile ${taken} exists already: --replace replaces it`)
+    throw new UsageError(`the profile ${taken} already exists: use --replace to overwrite it`)
   // The variables of this shell may belong to another cluster, so only the options count.
   const settings = await ClientSettings.load(options, {})
   const brokers = settings.get('bootstrap.servers')
-  if (!brokers) throw new UsageError('a profile needs the address of its cluster: name it with --brokers')
+  if (!brokers) throw new UsageError('a profile requires a cluster address: specify it with --brokers')
   addressesIn(brokers)
   for (const server of CLI_SERVICES) {
     const urls = settings.get(server.setting)
@@ -157,7 +161,7 @@ async function authoritiesToSave(terminal: Terminal, options: CreateOptions, sav
 
 async function passwordToSave(terminal: Terminal, settings: ClientSettings): Promise<string> {
   const user = settings.text('sasl.username')
-  if (user === undefined) throw new UsageError('--save-password needs --user')
+  if (user === undefined) throw new UsageError('--save-password requires --user')
   const password = await readNewPassword(terminal, user)
   if (password === '') throw new UsageError('the password must not be empty')
   return password
@@ -198,7 +202,7 @@ async function showProfile(terminal: Terminal, given: string | undefined, option
   const folder = new ProfileFolder(terminal.env)
   const name = given ?? (await chooseProfile({}, terminal.env))?.name
   if (name === undefined)
-    throw new UsageError('no profile is in use: name one of those that loggerhead profile list shows')
+    throw new UsageError('no profile is in use: specify one of those shown by loggerhead profile list')
   const settings = [...(await readProfile(folder, name)).entries()].map(
     ([setting, { text }]) => [setting, HARMLESS.test(setting) ? text : '[hidden]'] as const,
   )
@@ -209,7 +213,7 @@ async function showProfile(terminal: Terminal, given: string | undefined, option
 }
 
 async function useProfile(terminal: Terminal, name: string | undefined, none: boolean): Promise<void> {
-  if ((name === undefined) !== none) throw new UsageError('name a profile, or use none with --none')
+  if ((name === undefined) !== none) throw new UsageError('specify a profile, or --none to use no profile')
   const folder = new ProfileFolder(terminal.env)
   let cluster = 'localhost:9092'
   if (name !== undefined) {
@@ -218,7 +222,7 @@ async function useProfile(terminal: Terminal, name: string | undefined, none: bo
     cluster = `the profile ${name} (${settings.text('bootstrap.servers')})`
   }
   await folder.use(name)
-  terminal.note(`commands that name no cluster now use ${cluster}, in all your shells`)
+  terminal.note(`commands now use ${cluster} by default, in all your shells`)
   for (const variable of ['LOGGERHEAD_PROFILE', 'LOGGERHEAD_BROKERS', 'LOGGERHEAD_COMMAND_CONFIG'])
     if (terminal.env[variable]) terminal.note(`in this shell, ${variable} is set, and takes precedence`)
 }

@@ -47,16 +47,16 @@ export function register(program: Command, terminal: Terminal): void {
   const quota = program.command('quota').description('show and set quotas').addHelpText('after', examples)
   const get = quota
     .command('get')
-    .description('show quotas: all of them, or those that match the options')
+    .description('show all quotas, or those that match the options')
     .option(
       '--name <type=name>',
-      `quotas of the ${TYPES.join(', ')} with this name; may be repeated`,
+      `quotas of this entity (types: ${TYPES.join(', ')}); may be repeated`,
       collectRepeated,
       [],
     )
     .option('--default <type>', 'default quotas of this type; may be repeated', collectRepeated, [])
     .option('--any <type>', 'all quotas of this type; may be repeated', collectRepeated, [])
-    .option('--strict', 'only quotas that have exactly these types')
+    .option('--strict', 'only quotas with exactly these entity types')
   withClusterFlags(get).action((options: GetOptions) => showQuotas({ terminal, options }))
   const set = quota
     .command('set')
@@ -64,13 +64,13 @@ export function register(program: Command, terminal: Terminal): void {
     .argument('[quotas...]', 'new values, each as quota=number')
     .option(
       '--name <type=name>',
-      `the ${TYPES.join(', ')} with this name; may be repeated`,
+      `the entity (types: ${TYPES.join(', ')}); may be repeated`,
       collectRepeated,
       [],
     )
     .option('--default <type>', 'the default of this type; may be repeated', collectRepeated, [])
     .option('-d, --delete <quota>', 'remove a quota; may be repeated', collectRepeated, [])
-    .option('--dry', 'check the change without making it')
+    .option('--dry', 'validate the change without applying it')
   withClusterFlags(set).action((quotas: string[], options: SetOptions) =>
     changeQuotas({ terminal, options }, quotas),
   )
@@ -102,10 +102,10 @@ async function changeQuotas(run: CommandRun<SetOptions>, quotas: readonly string
   const { options } = run
   const entity = entityFrom(options)
   if (entity.length === 0)
-    throw new UsageError('quota set needs --name or --default, such as --name client-id=importer')
+    throw new UsageError('quota set requires --name or --default, such as --name client-id=importer')
   const values = new Map<string, number | undefined>(quotas.map(parseQuota))
   for (const key of options.delete) values.set(key, undefined)
-  if (values.size === 0) throw new UsageError('nothing to change: give quota=number, or --delete quota')
+  if (values.size === 0) throw new UsageError('nothing to change: specify quota=number, or --delete quota')
   const { dry = false } = options
   await withClient(run, async client => {
     const error = await alterQuotas(client, entity, values, { validateOnly: dry })

@@ -73,7 +73,7 @@ test('lists, checks and prints what a store has, without a broker', async () => 
   const [listed] = await json(`remote list -s loggerhead.remote.url=${url}`)
   expect(listed).toMatchObject({ topic: 'orders', partition: 0, startOffset: 0, error: null })
   expect(described.lines).toContain(`IN THE BUCKET  ${listed.bytes} B`)
-  const lines = [`no damage in ${url} (1 partition, ${listed.bytes} B)`]
+  const lines = [`no corruption in ${url} (1 partition, ${listed.bytes} B)`]
   expect(await cli(`remote check ${url}`)).toMatchObject({ code: 0, lines })
 
   const dump = async (options: string) => (await cli(`remote dump ${url} -t ${options}`)).lines
@@ -103,7 +103,7 @@ test('reports damaged objects with their offsets and a remedy, and orphans as a 
   await cp(piece, piece.replace(/\w{16}\.log$/, `${'f'.repeat(16)}.log`))
   expect(await cli(`remote check ${url}`)).toMatchObject({
     code: 0,
-    lines: [/^note/, /^no damage/].map(start => expect.stringMatching(start)),
+    lines: [/^note/, /^no corruption/].map(start => expect.stringMatching(start)),
   })
 
   const bytes = await readFile(piece)
@@ -131,7 +131,7 @@ test('reports damaged objects with their offsets and a remedy, and orphans as a 
 test('a broker on a backup warns until the user has confirmed the adoption', async () => {
   const { folder, broker, startOn } = await start()
   const backup = await cli(`backup ${folder}/backup --data ${folder}/data`)
-  expect(backup.notes).toContainEqual(expect.stringContaining('only what is on the disk'))
+  expect(backup.notes).toContainEqual(expect.stringContaining('only local data'))
   await broker.close()
   const restored = await startOn('backup')
   const run = (line: string, input = '') => cli(`${line} -b ${restored.address}`, input)

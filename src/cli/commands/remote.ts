@@ -9,8 +9,8 @@ import { registerMount } from './remote/mount.ts'
 import { registerRestore } from './remote/restore.ts'
 
 const examples = `
-Credentials come from the usual sources of AWS, such as AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or from the settings of the broker.
+Credentials come from the standard AWS sources, such as AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or from the broker's settings.
 
 Examples:
   loggerhead remote list s3://archive/shop --endpoint http://seaweed:8333
@@ -22,7 +22,7 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const remote = program
     .command('remote')
-    .description('list, check, read and restore the topics in a bucket')
+    .description('list, check, read and restore topics in tiered storage')
     .addHelpText('after', examples)
   registerList(remote, terminal)
   registerCheck(remote, terminal)

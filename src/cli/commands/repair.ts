@@ -16,21 +16,21 @@ import { printResult } from '../output/results.ts'
 import type { CommandRun, Terminal } from '../terminal.ts'
 
 const examples = `
-With --cut-at, the partition ends after the last complete batch before that position.
-Use a position that loggerhead check has reported. It is in the first damaged segment,
-unless you name another one. Without --cut-at no records are removed: the leader epochs
-and producer states are rebuilt from the batches. --cut-at 0 also replaces a missing folder.
+With --cut-at, the partition is truncated to the last complete batch before that position.
+Use a position reported by loggerhead check. It refers to the first corrupt segment,
+unless you specify another. Without --cut-at no records are removed: the leader epochs
+and producer states are rebuilt from the batches. --cut-at 0 also replaces a missing directory.
 
-A partition that other brokers have too needs no repair: they replace a damaged replica.
-A tiered partition keeps what is in the bucket, also if that is after the cut.
+A replicated partition needs no repair: a corrupt replica is replaced from the other brokers.
+A tiered partition keeps its records in the bucket, even those after the cut.
 
-For a folder that was copied while its broker ran, leave out --topic-partition. Incomplete
+For a directory that was copied while its broker was running, omit --topic-partition. Incomplete
 partitions are truncated, and missing records are reported. Starting a broker on the copy
-does the same. Add --copy if the folder is not recognised as such a copy.
+does the same. Add --copy if the directory is not recognized as such a copy.
 
-Also use --copy after you have put back a disk snapshot, or the copy of a stopped broker.
-The next start then skips the offsets and other numbers that clients may have seen since.
-A broker on a copy only reads its bucket, until you run loggerhead remote adopt.
+Also use --copy after restoring a disk snapshot or a copy of a stopped broker.
+The next start then skips the offsets and other counters that clients may have seen since.
+A broker started on a copy treats its bucket as read-only until you run loggerhead remote adopt.
 
 Examples:
   loggerhead repair data --topic-partition greetings-0 --cut-at 4096
@@ -47,11 +47,13 @@ interface RepairOptions extends RootOptions {
 export function register(program: Command, terminal: Terminal): void {
   program
     .command('repair')
-    .description('truncate a damaged partition, rebuild its small files, or restore a copied folder')
-    .argument('<dir>', 'the data folder of a stopped broker')
-    .option('--topic-partition <name>', 'the folder of the partition, such as greetings-0')
+    .description(
+      'truncate a corrupt partition, rebuild its auxiliary files, or repair a copied data directory',
+    )
+    .argument('<dir>', 'the data directory of a stopped broker')
+    .option('--topic-partition <name>', 'the partition directory, such as greetings-0')
     .option('--cut-at <position>', 'the first byte to remove, as POSITION or SEGMENT:POSITION')
-    .option('--copy', 'the folder is a copy or a snapshot, and its broker has gone on since')
+    .option('--copy', 'the directory is a copy or snapshot of a broker that has run since')
     .addOption(asRootOption())
     .option('--json', 'print JSON')
     .addHelpText('after', examples)
@@ -66,10 +68,10 @@ async function repair(run: CommandRun<RepairOptions>, dir: string, progress: Rea
   const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
   await requireKnownLevel({ disk: new NodeDisk(), clock: new NodeClock() }, dir)
   if (topicPartition === undefined) {
-    if (cutAt !== undefined) throw new UsageError('--cut-at: name the partition with --topic-partition')
+    if (cutAt !== undefined) throw new UsageError('--cut-at: specify the partition with --topic-partition')
     return restore(run, dir, progress)
   }
-  if (copy) throw new UsageError('--copy is for a whole folder: leave out --topic-partition')
+  if (copy) throw new UsageError('--copy applies to a whole data directory: omit --topic-partition')
   const { repairPartition } = await import('../../storage/directory/repair.ts')
   const cut = cutAt === undefined ? undefined : parseCut(cutAt)
   void progress.begin('reading', [`${dir}/${topicPartition}`])
@@ -85,7 +87,8 @@ async function repair(run: CommandRun<RepairOptions>, dir: string, progress: Rea
     `${topicPartition} now ends at offset ${endOffset}: ${lostBytes} bytes removed, from position ${position} of ${segment}`,
     ...(isRefilled
       ? [
-          'After its start, this broker gets the partition from the other brokers, and does not vote on it until then.',
+          'On its next start, this broker replicates the partition from the other brokers, and does not ' +
+            'vote on it until then.',
         ]
       : []),
   ])
@@ -103,8 +106,10 @@ async function restore(run: CommandRun<RepairOptions>, root: string, progress: R
   }
   const restored = await repairCopy(options).finally(() => progress.end())
   if (!restored) {
-    const text = `${root} is not recognised as the copy of a running broker's folder. If it is one, add --copy`
-    throw new UsageError(`${text}; otherwise name a partition with --topic-partition`)
+    const text =
+      `${root} is not recognized as a copy of a running broker's data directory. ` +
+      'If it is one, add --copy'
+    throw new UsageError(`${text}; otherwise specify a partition with --topic-partition`)
   }
   const incomplete = restored.partitions.filter(({ missing }) => missing.length > 0)
   const damaged = restored.partitions.filter(({ damage }) => damage !== undefined)
@@ -112,7 +117,7 @@ async function restore(run: CommandRun<RepairOptions>, root: string, progress: R
     ...incomplete.map(({ name, missing }) => `${name} is missing ${describeRanges(missing)}`),
     ...damaged.map(({ name, damage }) => `${name} is offline: ${damage}`),
   ]
-  if (restored.remains) lines.push(`records after missing ones were moved to ${restored.remains}`)
+  if (restored.remains) lines.push(`records after the gap were moved to ${restored.remains}`)
   const result = {
     incomplete: incomplete.map(({ name, missing }) => ({ name, missing })),
     damaged: damaged.map(({ name, damage }) => ({ name, damage })),

@@ -47,12 +47,12 @@ test('shows the plan, restores a broker, and leaves the backup as it is', async 
   const folder = await backedUp()
   const [before, line] = [filesIn(`${folder}/monday`), `restore ${folder}/monday --data ${folder}/new`]
   expect((await succeed(`${line} --dry-run`)).join('\n')).toMatch(
-    /monday \(broker 1, 20.*new gets its backup/s,
+    /monday \(broker 1, 20.*new is restored from its backup/s,
   )
   expect(filesIn(`${folder}/new`)).toEqual([])
 
   expect(JSON.parse((await succeed(`${line} --json`)).join())).toMatchObject({ restored: true, topics: 1 })
-  expect((await succeed(line))[0]).toContain('restored already')
+  expect((await succeed(line))[0]).toContain('already been restored')
   expect(await fruitIn(`${folder}/new`)).toEqual(['apples'])
   expect(filesIn(`${folder}/monday`)).toEqual(before)
   await expectRefusal(line, /new is not empty, and a restore never overwrites data/)
@@ -136,7 +136,7 @@ test('refuses to choose between backups of different clusters, or two that are n
   const [first, second] = [await backedUp(), await backedUp()]
   await succeed(`backup ${first}/tuesday --data ${first}/old`)
   const target = `--data ${first}/new`
-  await expectRefusal(`restore ${first}/monday ${second}/monday ${target}`, /of different clusters/)
+  await expectRefusal(`restore ${first}/monday ${second}/monday ${target}`, /come from different clusters/)
   await expectRefusal(`restore ${first}/monday ${first}/tuesday ${target}`, /both backups of broker 1/)
 })
 
@@ -188,7 +188,7 @@ describe('with more brokers than replicas', () => {
       for (const id of [1, 2]) await succeed(`backup ${folder}/monday/${id} --data ${folder}/old/${id}`)
     }
     const target = `--data ${folder}/new --nodes 2`
-    await expectRefusal(`restore ${folder}/monday/1 ${target}`, /no backup has 1 partition.*fruit-/)
+    await expectRefusal(`restore ${folder}/monday/1 ${target}`, /no backup contains 1 partition.*fruit-/)
     await succeed(`restore ${folder}/monday ${target}`)
     await using cluster = await createCluster({ ...options, dataDir: `${folder}/new` })
     expect((await succeed(`consume fruit --exit -b ${cluster.brokers[0]}`)).sort()).toEqual(['0', '1'])

@@ -20,17 +20,17 @@ const COMMON_FLAGS = ['--dry-run', '--partial', '--as-root', '--json']
 const FOLDER_FLAGS = ['--config', '--set', '--data', '--nodes', '--workers']
 
 const examples = `
-A backup is a folder of loggerhead backup, or a copy or snapshot of a data folder. Of a
-folder with several backups, the newest good one is used. The command checks the backup,
-never changes it, and never overwrites data. After an interruption, run it again.
+A backup is a directory created by loggerhead backup, or a copy or snapshot of a data directory.
+If a directory contains several backups, the newest good one is used. The command verifies the
+backup, never modifies it, and never overwrites data. After an interruption, run it again.
 
-To restore a cluster, stop all brokers and move their data folders aside. Run this command
-with the same backup on each host, and start the brokers. The one whose backup it is gets
-the data, and the others copy from it.
+To restore a cluster, stop all brokers and move their data directories aside. Run this command
+with the same backup on each host, and start the brokers. The broker that was backed up gets
+the data, and the others replicate from it.
 
 Examples:
   loggerhead restore /backups/monday --data /var/lib/loggerhead
-  loggerhead restore /backups --data /tmp/empty --dry-run            check the newest backup, and show the plan
+  loggerhead restore /backups --data /tmp/empty --dry-run            verify the newest backup and show the plan
   loggerhead restore /backups/monday --data cluster --nodes 3        for start --nodes 3 --data cluster
   loggerhead restore /backups/monday --topic orders --as orders-monday`
 
@@ -38,18 +38,23 @@ export function register(program: Command, terminal: Terminal): void {
   const command = program
     .command('restore')
     .description('restore a broker, a cluster or one topic from a backup')
-    .argument('<backup...>', 'a backup; one of each broker if no broker has all partitions')
-    .option('--dry-run', 'check the backup and show the plan, but change nothing')
-    .option('--partial', 'restore what there is, although the backup lacks records or is damaged')
+    .argument('<backup...>', 'a backup; one per broker if no single broker has all partitions')
+    .option('--dry-run', 'verify the backup and show the plan without changing anything')
+    .option('--partial', 'restore what is available, even if the backup is incomplete or corrupt')
     .addOption(asRootOption())
     .addHelpText('after', examples)
   withFolderOptions(command)
-    .option('--nodes <count>', 'restore the folders of start --nodes')
-    .option('--workers <count>', 'restore the folders of start --workers')
-    .optionsGroup('One topic, into a running cluster:')
+    .option('--nodes <count>', 'restore the directory layout of start --nodes')
+    .option('--workers <count>', 'restore the directory layout of start --workers')
+    .optionsGroup('Restore one topic into a running cluster:')
     .option('--topic <name>', 'copy the committed records of this topic')
-    .option('--as <name>', 'the name of the copy, if it is another one')
-    .option('--topic-config <name=value>', 'a setting of the new topic; may be repeated', collectRepeated, [])
+    .option('--as <name>', 'restore the topic under this name')
+    .option(
+      '--topic-config <name=value>',
+      'a setting for the new topic; may be repeated',
+      collectRepeated,
+      [],
+    )
   withClusterFlags(command).action(async (paths: string[], options: RestoreOptions) => {
     const { topic } = options
     requireOneMode(command, topic !== undefined)
@@ -70,9 +75,10 @@ function requireOneMode(command: Command, isTopic: boolean): void {
   if (wrong)
     throw new UsageError(
       isTopic
-        ? `${wrong} is for stopped brokers, but --topic copies into the running cluster of --brokers`
-        : `${wrong} needs --topic: a whole cluster is restored into the folders of its stopped brokers`,
+        ? `${wrong} is for stopped brokers, but --topic restores into the running cluster at --brokers`
+        : `${wrong} requires --topic: a whole cluster is restored into the data directories of its ` +
+            'stopped brokers',
     )
   if (flags.includes('--nodes') && flags.includes('--workers'))
-    throw new UsageError('--nodes and --workers exclude each other: use the one that start has')
+    throw new UsageError('--nodes and --workers cannot be combined: use the one that you pass to start')
 }

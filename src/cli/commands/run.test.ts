@@ -45,7 +45,7 @@ describe('loggerhead run', { tags: ['system'] }, () => {
 
   test('hides the variables that name another cluster from the command', () => {
     const env = { LOGGERHEAD_PROFILE: 'staging', LOGGERHEAD_SCHEMA_REGISTRY_URL: 'http://localhost:1' }
-    expect(run([node, command, 'schema', 'list'], '', env).stderr).toMatch(/the registry of \S+ is off/)
+    expect(run([node, command, 'schema', 'list'], '', env).stderr).toMatch(/the registry of \S+ is disabled/)
   })
 
   test('limits the clients of the command with --kafka-version', () => {

@@ -49,14 +49,14 @@ const OF_OTHER_CLUSTERS = [
 ]
 
 const examples = `
-The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS. With
-LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
-With --kv, ETCDCTL_ENDPOINTS has the URL of the key-value store.
-With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY_URL have the URL of the registry.
-With --events, LOGGERHEAD_EVENTS_URL has the URL of the event bus.
+The broker's address is passed in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS.
+connectBroker() uses LOGGERHEAD_CONTROL to read records, inject faults and reset the broker.
+With --kv, ETCDCTL_ENDPOINTS is the URL of the key-value store.
+With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY_URL are the URL of the registry.
+With --events, LOGGERHEAD_EVENTS_URL is the URL of the event bus.
 With --s3 or --bucket, AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.
-With --console, LOGGERHEAD_HTTP_URL has the URL that loggerhead volume and loggerhead files need.
-LOGGERHEAD_PROFILE and the other variables of loggerhead that name a cluster are removed.
+With --console, LOGGERHEAD_HTTP_URL is the URL for loggerhead volume and loggerhead files.
+LOGGERHEAD_PROFILE and the other Loggerhead variables that select a cluster are unset.
 
 Examples:
   loggerhead run -- npm test
@@ -68,36 +68,46 @@ export function register(program: Command, terminal: Terminal): void {
   program
     .enablePositionalOptions()
     .command('run')
-    .description('run a command, such as your tests, with a broker that ends with it')
+    .description('run a command, such as your tests, with a temporary broker')
     .argument('<command...>', 'the program and its arguments')
     .passThroughOptions()
     .option(
       '-t, --topic <name[:partitions]>',
-      'create a topic, also after each reset; may be repeated',
+      'create a topic, and recreate it after each reset; may be repeated',
       collectRepeated,
       [],
     )
-    .option('-s, --set <name=value>', 'set one setting; may be repeated', collectRepeated, [])
+    .option('-s, --set <name=value>', 'override a setting; may be repeated', collectRepeated, [])
     .option(
       '--user <name:password>',
-      'require a login, and create this user; may be repeated',
+      'require authentication, and create this user; may be repeated',
       collectRepeated,
       [],
     )
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
-    .option('--kafka-version <release>', 'give clients only the APIs of this Apache Kafka, such as 3.6')
-    .option('--kv [port]', 'serve clients of etcd, on this port or on any free one')
-    .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
-    .option('--events [port]', 'serve the event bus, on this port or on any free one')
-    .option('--s3 [port]', "serve S3's API, on this port or on any free one")
-    .option('--bucket <name>', 'create a bucket, also after each reset; may be repeated', collectRepeated, [])
-    .option('--volumes [port]', 'serve volumes over NBD, on this port or on any free one')
-    .option('--files [port]', 'serve file systems over NFS, on this port or on any free one')
-    .option('--console [port]', 'serve the console, health and metrics, on this port or on any free one')
-    .option('-d, --data <folder>', 'keep the data in this folder (default: in memory)')
+    .option('--kafka-version <release>', 'expose only the APIs of this Apache Kafka version, such as 3.6')
+    .option('--kv [port]', 'serve the etcd API, on this port or any free port')
+    .option('--schema-registry [port]', 'serve the schema registry, on this port or any free port')
+    .option('--events [port]', 'serve the event bus, on this port or any free port')
+    .option('--s3 [port]', 'serve the S3 API, on this port or any free port')
+    .option(
+      '--bucket <name>',
+      'create a bucket, and recreate it after each reset; may be repeated',
+      collectRepeated,
+      [],
+    )
+    .option('--volumes [port]', 'serve volumes over NBD, on this port or any free port')
+    .option('--files [port]', 'serve file systems over NFS, on this port or any free port')
+    .option('--console [port]', 'serve the console, health checks and metrics, on this port or any free port')
+    .option('-d, --data <dir>', 'store data in this directory (default: in memory)')
     .addOption(
-      new Option('--log-level <level>', 'let the broker log').choices(['debug', 'info', 'warn', 'error']),
+      new Option('--log-level <level>', 'enable broker logging at this level').choices([
+        'debug',
+        'info',
+        'warn',
+        'error',
+      ]),
     )
     .option('--json', "print the result as JSON, and the command's output on standard error")
     .addOption(asRootOption())

@@ -9,24 +9,24 @@ import type { Terminal } from '../terminal.ts'
 
 const examples = `
 Examples:
-  loggerhead s3 key create --user ann                 log in as ann, and create a key for her
+  loggerhead s3 key create --user ann                 authenticate as ann, and create her key
   loggerhead s3 key create --owner ann > ann.env      create one for another user
   loggerhead s3 key list
   loggerhead s3 key delete ID`
 
 export function register(program: Command, terminal: Terminal): void {
-  const s3 = program.command('s3').description('manage the access keys of the S3 API')
+  const s3 = program.command('s3').description('manage access keys for the S3 API')
   const key = s3.command('key').description('create, list and delete access keys')
   for (const command of [s3, key]) command.addHelpText('after', examples)
   clusterAction(
     terminal,
     key
       .command('create')
-      .description('create an access key, and print its id and its secret')
-      .option('--owner <user>', 'the user whose rights the key has (default: the one who logs in)'),
+      .description('create an access key, and print its id and secret')
+      .option('--owner <user>', 'the user whose permissions the key has (default: the authenticated user)'),
     async (run: ClusterRun<{ owner?: string }>) => {
       const created = await createAccessKey(run.client, run.options.owner?.replace(/^User:/, ''))
-      terminal.note(`this key has the rights of ${created.user}. Its secret is shown only once:`)
+      terminal.note(`this key has the permissions of ${created.user}. Its secret is shown only once:`)
       await printResult(run, created, () => [
         `AWS_ACCESS_KEY_ID=${created.accessKeyId}`,
         `AWS_SECRET_ACCESS_KEY=${created.secretAccessKey}`,
@@ -46,7 +46,10 @@ export function register(program: Command, terminal: Terminal): void {
   )
   clusterAction(
     terminal,
-    key.command('delete').description('end an access key at once').argument('<id>', 'the id of the key'),
+    key
+      .command('delete')
+      .description('revoke an access key immediately')
+      .argument('<id>', 'the access key id'),
     async (run, name: string) => {
       await deleteAccessKey(run.client, name)
       await printOutcomes(run, [{ name, error: undefined }], { kind: 'key', done: 'OK' })

@@ -121,7 +121,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     const { cli } = await openRegistry()
     for (const line of ['schema check typo ./one.avsc', 'schema config typo FULL', 'schema mode typo'])
       expect(await cli(line)).toMatchObject(failure('typo has no versions', 0))
-    expect(await cli('schema config full')).toMatchObject(failure('write FULL in capitals', 2))
+    expect(await cli('schema config full')).toMatchObject(failure('write FULL in upper case', 2))
     expect(await cli('schema config --set foo=1')).toMatchObject(failure('--set foo: must be one of', 2))
   })
 
@@ -134,12 +134,12 @@ describe('loggerhead schema', { tags: 'system' }, () => {
       ['schema create c ./comma.avsc', 'comma.avsc:2:32: '],
       ['schema create c ./avro.json', 'if it is Avro, add --type avro'],
       ['schema create c ./json.avsc', 'if it is JSON Schema, add --type json'],
-      ['schema create ./one.avsc c', 'name the subject first', 2],
+      ['schema create ./one.avsc c', 'specify the subject first', 2],
       ['schema delete b', 'add --permanent'],
       ['schema mode IMPORT', 'add --force'],
       ['produce orders', 'with --schema'],
       ['produce orders --schema p', 'did you mean p-value?'],
-      ['produce orders --schema p-value -o %o', 'name another one with --message'],
+      ['produce orders --schema p-value -o %o', 'type was used: choose another with --message'],
     ] as const)
       expect.soft(await cli(line, { input: '{"sum":{}}' })).toMatchObject(failure(text, code))
   })
@@ -149,7 +149,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     await run('schema create a ./one.avsc', 'schema mode READONLY', 'schema check a ./one.avsc')
     expect(await cli('schema check a ./two.avsc')).toMatchObject({
       code: 1,
-      lines: ['a: compatible, but the mode READONLY refuses it'],
+      lines: ['a: compatible, but the mode READONLY rejects it'],
     })
   })
 
@@ -257,7 +257,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     )
     for (const damaged of [input.slice(0, -9), input.replace('"subject":', '"name":')])
       expect(await cli('schema import -', { input: damaged })).toMatchObject(
-        failure('is not the whole output'),
+        failure('is not the complete output'),
       )
     expect(await run('schema export')).toEqual(before)
   })
@@ -268,7 +268,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     const stopped = await cli('schema import -', { input: input.replace('"JSON"', '"XML"') })
     for (const subject of ['next', ':.lab:next'])
       expect(await cli(`schema create ${subject} ./bad.avsc`)).toMatchObject(failure('has the mode IMPORT'))
-    expect(stopped).toMatchObject(failure('until then, the mode IMPORT'))
+    expect(stopped).toMatchObject(failure('until then, IMPORT mode'))
   })
 
   test('the topic of the registry is deleted only after a question', async () => {
@@ -296,7 +296,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
   test('an export with a login says how much it has, because rights may hide subjects', async () => {
     const { cli } = await openRegistry({ users: { ann: 'secret' } })
     expect(await cli('schema export --user ann', { env: { LOGGERHEAD_PASSWORD: 'secret' } })).toMatchObject(
-      failure('versions in the export: 0; it lacks any subject that this user may not see', 0),
+      failure('versions in the export: 0; subjects that this user is not authorized to see are omitted', 0),
     )
   })
 
@@ -377,21 +377,21 @@ describe('the connection to a registry', { tags: 'system' }, () => {
       ],
     })
     expect(await cli(`schema list --schema-registry-url ${dead}`)).toMatchObject(
-      failure('(connection refused): set another address'),
+      failure('(connection refused): specify another address'),
     )
     expect(await cli('schema list --schema-registry-url http://a:b@c')).toMatchObject(
-      failure('must have no login', 2),
+      failure('must not contain credentials', 2),
     )
   })
 
   test('ends if the server is silent, or is no registry', async () => {
     const url = await serve((request, response) => request.url!.includes('mode') && response.end('<html>'))
     expect(await runCommand(['schema', 'mode', '--schema-registry-url', url])).toMatchObject(
-      failure('not as a schema registry'),
+      failure('not appear to be a schema registry'),
     )
     expect(
       await runCommand(['schema', 'list', '--schema-registry-url', url, '--timeout', '1']),
-    ).toMatchObject(failure('it does not answer'))
+    ).toMatchObject(failure('it does not respond'))
   })
 })
 
@@ -425,7 +425,7 @@ describe('produce and consume', { tags: 'system' }, () => {
     await run('schema create a ./one.avsc')
     const input = '{"total":1}\n{"total":"x"}\n{"total":3}\n'
     expect(await cli('produce orders --schema a', { input })).toMatchObject(
-      failure('the value of record 2 does not fit its schema: `total`'),
+      failure('the value of record 2 does not match its schema: `total`'),
     )
     expect(await broker.records('orders', { as: 'schema' })).toMatchObject([{ value: { total: 1 } }])
     expect(await cli('produce orders --schema a --message M')).toMatchObject(failure('no such message', 2))

@@ -31,7 +31,7 @@ const SCOPE = 'a subject, or a context such as :.staging: (default: the registry
 export function register(program: Command, terminal: Terminal): void {
   const schema = program
     .command('schema')
-    .description('manage the schemas in a registry: Avro, JSON Schema and Protobuf')
+    .description('manage Avro, JSON Schema and Protobuf schemas in a registry')
     .addHelpText('after', examples)
   const add = <Args, Options>(
     name: string,
@@ -50,23 +50,23 @@ export function register(program: Command, terminal: Terminal): void {
   add('list', 'list the latest version of each subject, or all versions of one', list, command =>
     command
       .argument('[subject]', 'the subject')
-      .option('--deleted', 'list all versions, also the soft-deleted ones'),
+      .option('--deleted', 'list all versions, including soft-deleted ones'),
   )
   add('get', 'print a schema', get, command =>
     command
       .argument('[subject]', 'the subject')
       .argument('[version]', 'the version', 'latest')
       .option('--id <id>', 'print the schema with this id or GUID')
-      .option('--deleted', 'also find a version that is soft-deleted'),
+      .option('--deleted', 'include soft-deleted versions'),
   )
   add('create', 'register a schema, and the files that a .proto file imports', createSchema, withFile)
-  add('check', 'say whether a schema is compatible, and what to change if not', checkSchema, withFile)
+  add('check', 'check whether a schema is compatible, and explain any incompatibility', checkSchema, withFile)
   add('delete', 'soft-delete a subject or a version; its records can still be read', remove, command =>
     command
       .argument('<subject>', 'the subject')
       .argument('[version]', 'the version (default: all)')
-      .option('--permanent', 'delete it for good; on a terminal, ask first')
-      .option('--yes', 'do not ask'),
+      .option('--permanent', 'delete permanently; asks for confirmation on a terminal')
+      .option('--yes', 'skip the confirmation prompt'),
   )
   add('config', 'show or change the compatibility level and other settings', configure, command =>
     command
@@ -78,17 +78,17 @@ export function register(program: Command, terminal: Terminal): void {
         collectRepeated,
         [],
       )
-      .option('--reset', 'remove its own settings first'),
+      .option('--reset', 'remove the existing overrides first'),
   )
   add('mode', 'show or change whether schemas can be registered', changeMode, command =>
     command
       .argument('[subject]', SCOPE)
       .argument('[mode]', 'READWRITE, READONLY or IMPORT')
       .option('--force', 'set IMPORT even if there are schemas')
-      .option('--reset', 'remove its own mode'),
+      .option('--reset', 'remove the mode override'),
   )
   add('export', 'print all schemas with their ids and settings, as JSON', exportSchemas)
-  add('import', 'add the schemas of an export, with the same ids', importSchemas, command =>
+  add('import', 'import schemas from an export, preserving their ids', importSchemas, command =>
     command.argument('<file>', 'the output of loggerhead schema export, or - for standard input'),
   )
 }
@@ -98,7 +98,7 @@ function withFile(command: Command): Command {
     .argument('<subject>', 'the subject, such as orders-value for the values of the topic orders')
     .argument('<file>', 'an .avsc, .json or .proto file, or - for standard input')
     .addOption(
-      new Option('--type <type>', 'the format, if the name of the file does not say it').choices([
+      new Option('--type <type>', 'the schema format (default: inferred from the file extension)').choices([
         'avro',
         'json',
         'protobuf',
@@ -106,17 +106,17 @@ function withFile(command: Command): Command {
     )
     .option(
       '--reference <name=subject[:version]>',
-      'a schema to which it refers; may be repeated',
+      'a schema that this one references; may be repeated',
       collectRepeated,
       [],
     )
     .option(
-      '-I, --proto-path <folder>',
-      "where imports are (default: the file's folder and those above it); may be repeated",
+      '-I, --proto-path <dir>',
+      "where to search for imports (default: the file's directory and its parents); may be repeated",
       collectRepeated,
       [],
     )
-    .option('--normalize', 'let the registry sort what has no order')
+    .option('--normalize', 'have the registry normalize the schema')
 }
 
 async function list(run: RegistryRun<{ deleted?: boolean }>, [subject]: [string?]): Promise<void> {
@@ -148,7 +148,7 @@ async function get(
   [subject, version]: [string | undefined, string],
 ): Promise<void> {
   const { id, deleted = false } = run.options
-  if (subject === undefined && id === undefined) throw new UsageError('name a subject, or an id with --id')
+  if (subject === undefined && id === undefined) throw new UsageError('specify a subject, or an id with --id')
   const place =
     id === undefined
       ? urlPath`/subjects/${subject!}/versions/${version}?deleted=${deleted}`
@@ -177,10 +177,10 @@ async function remove(
   const place =
     version === undefined ? urlPath`/subjects/${subject}` : urlPath`/subjects/${subject}/versions/${version}`
   if (options.permanent) {
-    const question = `Delete ${version === undefined ? '' : `version ${version} of `}${subject} for good?`
+    const question = `Permanently delete ${version === undefined ? '' : `version ${version} of `}${subject}?`
     if (
       terminal.isTyped &&
-      !(await isConfirmed(run, ['records with its ids can then no longer be read'], question))
+      !(await isConfirmed(run, ['records that use its schema ids can then no longer be decoded'], question))
     )
       return
     await registry.find(v.unknown(), 'DELETE', place)
@@ -210,7 +210,7 @@ function scopeAndValue(
 ): [string, string | undefined] {
   const upper = first.toUpperCase()
   if (second === undefined && first !== upper && values.includes(upper))
-    throw new UsageError(`write ${upper} in capitals, or :.:${first} for the subject of that name`)
+    throw new UsageError(`write ${upper} in upper case, or :.:${first} for the subject of that name`)
   return second === undefined && values.includes(first) ? ['', first] : [first, second]
 }
 

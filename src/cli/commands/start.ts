@@ -90,20 +90,26 @@ export function register(program: Command, terminal: Terminal): void {
     .description('run a broker, or a cluster on this machine')
     .addHelpText('after', examples)
   withConfigOptions(command)
-    .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
-    .option('--workers <count>', 'use this many cores: one broker for each, with ids and ports that count up')
-    .option('--apply <file>', 'create the topics, schemas, users and ACLs of this file that are missing')
-    .option('--kafka-version <release>', 'give clients only the APIs of this Apache Kafka, such as 3.6')
-    .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
+    .option(
+      '--nodes <count>',
+      'run a cluster of this many brokers, on consecutive ports and in subdirectories of --data',
+    )
+    .option(
+      '--workers <count>',
+      'use this many cores by running one broker per core, with consecutive ids and ports',
+    )
+    .option('--apply <file>', 'create any missing topics, schemas, users and ACLs declared in this file')
+    .option('--kafka-version <release>', 'expose only the APIs of this Apache Kafka version, such as 3.6')
+    .option('--tls', 'enable TLS for Kafka clients, with a certificate kept in the data directory')
     .option('--detach', 'run in the background, and return when clients can connect')
     .option(
       '--log-file <file>',
-      'with --detach: where the log goes (default: loggerhead.log in the data folder)',
+      'with --detach: the log file (default: loggerhead.log in the data directory)',
     )
     .option('--timeout <seconds>', 'with --detach: how long to wait (default: 60)')
     .addOption(asRootOption())
-    .option('--pretty', 'log plain lines (the default on a terminal)')
-    .option('--json', 'log JSON lines (the default elsewhere)')
+    .option('--pretty', 'log plain text (the default on a terminal)')
+    .option('--json', 'log JSON lines (the default otherwise)')
     .addOption(new Option('--detached <log>').hideHelp())
     .addOption(new Option('--health-file <path>').hideHelp())
     .addOption(new Option('--supervised').hideHelp())
@@ -119,10 +125,11 @@ export function register(program: Command, terminal: Terminal): void {
       const { nodes, workers, detach, detached, logFile, timeout } = options
       if (nodes !== undefined && workers !== undefined)
         throw new UsageError(
-          '--nodes tries out a cluster, and --workers uses the cores of a machine: choose one',
+          '--nodes (a cluster for testing) and --workers (one broker per core) cannot be combined: choose ' +
+            'one',
         )
       if (!detach && (logFile ?? timeout) !== undefined)
-        throw new UsageError(`${logFile === undefined ? '--timeout' : '--log-file'} needs --detach`)
+        throw new UsageError(`${logFile === undefined ? '--timeout' : '--log-file'} requires --detach`)
       if (detach && detached === undefined)
         return (await import('../lifecycle/detach.ts')).startDetached(options, terminal)
       if ((nodes ?? workers) === undefined) return start(options, terminal)

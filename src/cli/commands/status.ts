@@ -25,7 +25,7 @@ interface StatusOptions extends ConfigOptions, RootOptions {
 const NOT_RUNNING = 3
 
 const examples = `
-The exit code is 0 if the broker is ready, 3 if none runs, and 1 otherwise.
+The exit code is 0 if the broker is ready, 3 if none is running, and 1 otherwise.
 
 Examples:
   loggerhead status                                   the broker of ./data
@@ -35,12 +35,12 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const command = program
     .command('status')
-    .description('show whether a broker runs on a data folder, and its addresses')
+    .description('show whether a broker is running on a data directory, and its addresses')
     .addHelpText('after', examples)
   withFolderOptions(withoutFolderArgument(command))
     .addOption(asRootOption())
     .option('--json', 'print JSON')
-    .addOption(new Option('--pid', 'print only the id of the process').conflicts('json'))
+    .addOption(new Option('--pid', 'print only the process id').conflicts('json'))
     .action(async (options: StatusOptions) => {
       const disk = new NodeDisk()
       const folder = disk.absolute((await folderConfigFrom(options)).logDirs[0]!)
@@ -57,12 +57,12 @@ export function register(program: Command, terminal: Terminal): void {
 async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Promise<void> {
   const user = await findFolderHolder(disk, folder)
   if (!user) {
-    terminal.note(`no broker runs on ${folder}`)
+    terminal.note(`no broker is running on ${folder}`)
     return terminal.exit(NOT_RUNNING)
   }
   // The id of a process in a container or on another machine belongs to a stranger here.
   if (!user.holder?.isLocal)
-    throw new InputError(`${user.description} is not known as a process of this machine`)
+    throw new InputError(`${user.description} is not a known process on this machine`)
   await terminal.write(`${user.holder.pid}\n`)
 }
 
@@ -70,7 +70,7 @@ function* linesOf(
   { state, data, program, pid, host, since, brokers, http, services, log, nodes }: StatusReport,
   firstId: number,
 ): Generator<string> {
-  if (state === 'stopped') return yield `no broker runs on ${data}`
+  if (state === 'stopped') return yield `no broker is running on ${data}`
   const pairs = Object.entries({
     state: state === 'in use' ? `in use by ${program ?? 'another process'}` : state,
     data,

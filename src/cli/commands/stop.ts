@@ -32,7 +32,7 @@ const RECORD_MS = 3_000
 
 const examples = `
 Run this command on the broker's machine, as the broker's user. It also stops a broker
-in another terminal. The exit code is 0 if no broker runs afterwards, also if none ran.
+in another terminal. The exit code is 0 if no broker is running afterwards, even if none was.
 
 Examples:
   loggerhead stop                    the broker of ./data
@@ -41,7 +41,7 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const command = program
     .command('stop')
-    .description('stop the broker of a data folder, and wait until it has stopped')
+    .description('stop the broker that uses a data directory, and wait for it to exit')
     .addHelpText('after', examples)
   withFolderOptions(withoutFolderArgument(command))
     .option('--timeout <seconds>', 'how long to wait', '60')
@@ -63,13 +63,11 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
   const result = { data: folder, wasRunning, pid: user?.holder?.pid ?? null }
   await printResult({ terminal, options }, result, () => [
     wasRunning
-      ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker'} of ${folder}`
-      : `no broker runs on ${folder}`,
+      ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker id'} of ${folder}`
+      : `no broker is running on ${folder}`,
   ])
   if (user?.record?.isSupervised)
-    terminal.note(
-      'its cluster starts it again; to stop all nodes, name the folder of the cluster with --data',
-    )
+    terminal.note("its cluster will restart it; to stop all nodes, pass the cluster's directory to --data")
 }
 
 async function stopUser(
@@ -85,12 +83,12 @@ async function stopUser(
     if (user?.description !== description) return
     const waitedMs = clock.mono() - began
     if (user.holder && !user.record && waitedMs >= Math.min(RECORD_MS, seconds * 1_000)) {
-      const reason = 'which is an embedded broker, another command or an older version: end that program'
+      const reason = 'which is an embedded broker, another command or an older version: stop that program'
       throw new InputError(`${folder} is in use by ${description}, ${reason}`)
     }
     if (waitedMs >= seconds * 1_000) {
-      const problem = user.record?.state === 'stopping' ? 'is still stopping' : 'has not reacted'
-      const advice = 'wait longer with --timeout, or kill it; the next start then recovers'
+      const problem = user.record?.state === 'stopping' ? 'is still stopping' : 'has not responded'
+      const advice = 'wait longer with --timeout, or kill it; it will recover on the next start'
       throw new InputError(`${description} ${problem} after ${seconds} s: ${advice}`)
     }
     // A broker that has only just started removes the request, so it is made again and again.

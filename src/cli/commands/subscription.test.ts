@@ -41,7 +41,7 @@ test('create sends every option, shows the secret once, and replaces only on dem
   })
   expect(json + String(await run('describe billing'))).not.toMatch(/whsec_|hidden/)
   expect(await cli(create)).toMatchObject({ code: 1, notes: [expect.stringContaining('--replace')] })
-  expect(await run(`${create} --ordering partition --replace`)).toEqual(['subscription billing is replaced'])
+  expect(await run(`${create} --ordering partition --replace`)).toEqual(['subscription billing was replaced'])
   expect(await run('rotate billing')).toEqual([expect.stringMatching(/^whsec_/)])
 
   expect(await cli('delete billing', { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1 })
@@ -97,12 +97,12 @@ test('a command logs in like one for the brokers, and completes the names of sub
 })
 
 test.each([
-  ['list --events-url http://127.0.0.1:1', 1, 'it is off unless the broker starts with --dev'],
+  ['list --events-url http://127.0.0.1:1', 1, 'it is disabled unless the broker starts with --dev'],
   ['list --events-url localhost:8082', 2, 'the event bus must be a URL'],
-  ['create a --sink http://a.example', 2, 'name at least one topic with --topic'],
+  ['create a --sink http://a.example', 2, 'specify at least one topic with --topic'],
   ['create a -t b --sink http://a.example --filter type=a', 2, '--filter type=a: must be JSON'],
-  ['replay a', 2, 'say where the replay begins with --from'],
-  ['replay a --from 7', 2, 'an offset needs --partition'],
+  ['replay a', 2, 'specify where the replay starts with --from'],
+  ['replay a --from 7', 2, 'an offset requires --partition'],
 ])('subscription %s says what to do', async (line, code, advice) => {
   const env = { LOGGERHEAD_EVENTS_URL: 'http://127.0.0.1:1', LOGGERHEAD_BROKERS: 'localhost:1' }
   const result = await runCommand(['subscription', ...line.split(' ')], { env })

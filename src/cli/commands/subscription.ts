@@ -33,19 +33,19 @@ interface Run<Options = unknown> extends CommandRun<ClusterFlags & Options> {
 }
 
 const examples = `
-Subscriptions need the event bus: start the broker with --dev or with loggerhead.events.listeners.
+Subscriptions require the event bus: start the broker with --dev or with loggerhead.events.listeners.
 
 Examples:
   loggerhead subscription create billing --topic orders --sink https://billing.example/hook
   loggerhead subscription create large --topic orders --sink https://a.example --filter '{"cel":"data.total > 99"}'
-  loggerhead subscription describe billing          show its backlog, and why it waits
+  loggerhead subscription describe billing          show its backlog, and what it is waiting for
   loggerhead subscription replay billing --from -2h
-  loggerhead subscription redrive billing           send the dead letters again`
+  loggerhead subscription redrive billing           resend the dead letters`
 
 export function register(program: Command, terminal: Terminal): void {
   const parent = program
     .command('subscription')
-    .description('push the events of topics to URLs, with retries and dead letters')
+    .description('push events from topics to webhooks, with retries and dead letters')
     .addHelpText('after', examples)
   const add = <Options>(
     verb: string,
@@ -53,7 +53,10 @@ export function register(program: Command, terminal: Terminal): void {
     act: (run: Run<Options>) => Promise<void>,
     withOptions = (command: Command) => command,
   ) => {
-    const command = parent.command(verb).description(description).argument('<subscription>', 'its name')
+    const command = parent
+      .command(verb)
+      .description(description)
+      .argument('<subscription>', 'the subscription name')
     withApiOptions(withOptions(command), EVENT_BUS).action(
       async (name: string, options: Run<Options>['options']) => {
         if (name === '') throw new UsageError('the name of a subscription must not be empty')
@@ -69,8 +72,8 @@ export function register(program: Command, terminal: Terminal): void {
       },
     )
   }
-  add('create', 'create a subscription, and print the secret of its signatures', create, command =>
-    withSpecOptions(command).option('--replace', 'replace its options if it exists; it keeps its position'),
+  add('create', 'create a subscription, and print its signing secret', create, command =>
+    withSpecOptions(command).option('--replace', 'if it exists, replace its options and keep its position'),
   )
   withApiOptions(
     parent.command('list').description('list the subscriptions with their backlogs'),
@@ -78,22 +81,22 @@ export function register(program: Command, terminal: Terminal): void {
   ).action((options: ClusterFlags) =>
     withApi(EVENT_BUS, { terminal, options }, bus => list(bus, terminal, options)),
   )
-  add('describe', 'show its options and its state, and why it waits', describe)
-  add('attempts', 'show its last attempts, with the responses of the sink', showAttempts)
-  add('test', 'send a test event; exit with 1 unless the sink takes it', test)
-  add('pause', 'stop delivering; the events wait in their topics', control('pause', 'is paused'))
-  add('resume', 'deliver again', control('resume', 'is resumed'))
-  add('retry', 'make the waiting retries due now', control('retry', 'retries now'))
-  add('replay', 'send a range of events again', startJob('replay'), withJobOptions)
-  add('redrive', 'send its dead letters again', startJob('redrive'), withJobOptions)
-  add('rotate', 'print a new secret; the old one signs too for a day', rotate)
-  add('delete', 'delete it with its waiting retries; on a terminal, ask first', remove, command =>
-    command.option('--yes', 'do not ask'),
+  add('describe', "show a subscription's options and state, and what it is waiting for", describe)
+  add('attempts', "show recent delivery attempts and the sink's responses", showAttempts)
+  add('test', 'send a test event; exit with 1 unless the sink accepts it', test)
+  add('pause', 'pause delivery; events remain in their topics', control('pause', 'is paused'))
+  add('resume', 'resume delivery', control('resume', 'has resumed'))
+  add('retry', 'run all pending retries now', control('retry', 'is retrying now'))
+  add('replay', 'resend a range of events', startJob('replay'), withJobOptions)
+  add('redrive', "resend a subscription's dead letters", startJob('redrive'), withJobOptions)
+  add('rotate', 'rotate the signing secret; the old one also signs for one more day', rotate)
+  add('delete', 'delete a subscription and its pending retries; asks first on a terminal', remove, command =>
+    command.option('--yes', 'skip the confirmation prompt'),
   )
 }
 
 function withJobOptions(command: Command): Command {
-  const cancel = new Option('--cancel', 'stop the replay or redrive that runs')
+  const cancel = new Option('--cancel', 'cancel the running replay or redrive')
   return withRangeOptions(command).addOption(cancel.conflicts(['from', 'to', 'topic', 'partition']))
 }
 
@@ -101,11 +104,12 @@ async function create(run: Run<SpecOptions & { replace?: boolean }>): Promise<vo
   const { name, options, terminal, send, print } = run
   const spec = specOf(options)
   if (!options.replace && (await send('GET').catch(unlessMissing)))
-    throw new InputError(`the subscription ${name} exists already: --replace replaces its options`)
+    throw new InputError(`the subscription ${name} already exists: use --replace to replace its options`)
   const created = await send('PUT', '', spec)
-  if (created.secret === undefined) return print(created, `subscription ${name} is replaced`)
+  if (created.secret === undefined) return print(created, `subscription ${name} was replaced`)
   terminal.note(
-    `subscription ${name} is created. Its sink checks signatures with this secret, which is shown only once:`,
+    `subscription ${name} was created. Its sink verifies signatures with this secret, which is shown only ` +
+      'once:',
   )
   await print(created, created.secret)
 }
@@ -153,16 +157,21 @@ function startJob(kind: 'replay' | 'redrive') {
       return print(await send('DELETE', 'job'), `subscription ${name} has stopped its replay or redrive`)
     // A forgotten option must not send a whole topic to the sink.
     if (kind === 'replay' && options.from === undefined)
-      throw new UsageError('say where the replay begins with --from: a time, an offset, or earliest')
+      throw new UsageError('specify where the replay starts with --from: a time, an offset, or earliest')
     const started = await send('POST', kind, subscriptionRangeOf(options))
     const total = recordsText(started.status.job?.total ?? 0)
-    await print(started, `subscription ${name} has begun a ${kind} of ${total}; describe shows its progress`)
+    await print(
+      started,
+      `subscription ${name} has started a ${kind} of ${total}; describe shows its progress`,
+    )
   }
 }
 
 async function rotate({ terminal, read, print }: Run): Promise<void> {
   const rotated = await read(v.object({ secret: v.string() }), 'POST', 'secret')
-  terminal.note('the old secret signs too for a day. The new one is shown only once:')
+  terminal.note(
+    'requests are also signed with the old secret for one more day. The new one is shown only once:',
+  )
   await print(rotated, rotated.secret)
 }
 
@@ -173,5 +182,5 @@ async function remove({ name, options, terminal, send, read, print }: Run<{ yes?
     if (!(await isConfirmed({ terminal, options }, [loss], 'Delete the subscription?'))) return
   }
   await read(v.unknown(), 'DELETE', '')
-  await print({ name }, `subscription ${name} is deleted`)
+  await print({ name }, `subscription ${name} was deleted`)
 }

@@ -31,7 +31,9 @@ test('creates, lists, describes, extends, trims and deletes topics', async () =>
   expect(described.find(line => line.includes('PARTITION '))).toMatch(/LEADER +EPOCH +REPLICAS/)
   expect(described.filter(line => /^ +\d +1 /.test(line))).toHaveLength(3)
   expect((await cli('topic', 'describe', 'a', 'b', '-p')).lines).toContain('NAME  b')
-  expect((await cli('topic', 'trim', 'a:0', '-o', 'end')).notes.join()).toContain('name partitions with -p')
+  expect((await cli('topic', 'trim', 'a:0', '-o', 'end')).notes.join()).toContain(
+    'specify partitions with -p',
+  )
   const [description] = json(await cli('topic', 'describe', 'b', '--json'))
   expect(description).toMatchObject({ name: 'b', internal: false })
   expect(description.partitions[0]).toMatchObject({
@@ -130,8 +132,8 @@ test('reports an unreachable broker in one line', async () => {
   const { code, notes } = await cli('cluster', 'health')
   expect(code).toBe(1)
   expect(notes).toEqual([
-    `no broker at 127.0.0.1:${broker.port} (connection refused): is one running? Start one with loggerhead start,` +
-      ' wait for one with --timeout, or set another address with --brokers or LOGGERHEAD_BROKERS',
+    `no broker at 127.0.0.1:${broker.port} (connection refused): is one running? Start one with loggerhead ` +
+      'start, wait for one with --timeout, or specify another address with --brokers or LOGGERHEAD_BROKERS',
   ])
   expect(await cli('topic', 'list', '-b', 'a:b')).toMatchObject({
     code: 2,

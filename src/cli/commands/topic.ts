@@ -25,18 +25,18 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const topic = program
     .command('topic')
-    .description('create, show, change and delete topics')
+    .description('create, inspect, alter and delete topics')
     .addHelpText('after', examples)
   clusterAction(
     terminal,
     topic
       .command('create')
       .description('create topics')
-      .argument('<topics...>', 'their names')
-      .option('-p, --partitions <count>', "the number of partitions (default: the broker's)")
-      .option('-r, --replicas <count>', "the number of replicas of each partition (default: the broker's)")
-      .option('-c, --topic-config <name=value>', 'a setting; may be repeated', collectRepeated, [])
-      .option('-d, --dry', 'check the request without creating anything')
+      .argument('<topics...>', 'topic names')
+      .option('-p, --partitions <count>', "number of partitions (default: the broker's)")
+      .option('-r, --replicas <count>', "replication factor (default: the broker's)")
+      .option('-c, --topic-config <name=value>', 'a topic setting; may be repeated', collectRepeated, [])
+      .option('-d, --dry', 'validate the request without creating anything')
       .option('--if-not-exists', 'succeed if the topic already exists'),
     createTopic,
   )
@@ -45,8 +45,8 @@ export function register(program: Command, terminal: Terminal): void {
     topic
       .command('list')
       .description('list topics')
-      .argument('[topics...]', 'only these, or regular expressions with --regex')
-      .option('-r, --regex', 'the names are regular expressions')
+      .argument('[topics...]', 'only these topics, or regular expressions with --regex')
+      .option('-r, --regex', 'treat the names as regular expressions')
       .option('-i, --internal', 'include internal topics'),
     printTopicList,
   )
@@ -54,9 +54,9 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     topic
       .command('describe')
-      .description('show partitions, offsets, sizes, and settings that differ from the default')
+      .description('show partitions, offsets, sizes and non-default settings')
       .argument('<topics...>', 'topics, or regular expressions with --regex')
-      .option('-r, --regex', 'the names are regular expressions')
+      .option('-r, --regex', 'treat the names as regular expressions')
       .option('-s, --print-summary', 'print only the summary')
       .option('-c, --print-configs', 'print only the settings')
       .option('-p, --print-partitions', 'print only the partitions')
@@ -66,7 +66,7 @@ export function register(program: Command, terminal: Terminal): void {
   clusterAction(
     terminal,
     withChangeOptions(
-      topic.command('alter').description('change the settings of topics').argument('<topics...>', 'topics'),
+      topic.command('alter').description('change topic settings').argument('<topics...>', 'topics'),
     ),
     alterTopics,
   )
@@ -74,7 +74,7 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     topic
       .command('add-partitions')
-      .description('add partitions; new records with a key may then go to another partition than older ones')
+      .description('add partitions; existing keys may then map to different partitions')
       .argument('<topics...>', 'topics')
       .requiredOption('-n, --num <count>', 'the number of partitions to add'),
     addTopicPartitions,
@@ -95,7 +95,7 @@ export function register(program: Command, terminal: Terminal): void {
     withDeleteOptions(
       topic
         .command('delete')
-        .description('delete topics with all their records')
+        .description('delete topics and all their records')
         .argument('<topics...>', 'topics, or regular expressions with --regex'),
     ),
     removeTopics,

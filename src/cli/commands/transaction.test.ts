@@ -72,7 +72,7 @@ test('a transaction that its coordinator knows does not hang, and abort refuses 
   const abort = 'transaction abort invoices -p 1 --start-offset 1 --yes'
   expect(await cli(abort)).toMatchObject({
     code: 1,
-    notes: [expect.stringMatching(/does not hang.*loggerhead transaction terminate billing$/)],
+    notes: [expect.stringMatching(/is not hanging.*loggerhead transaction terminate billing$/)],
   })
   expect(await committed()).toEqual(['before'])
   expect((await cli(`${abort} --force`)).code).toBe(0)
@@ -84,7 +84,7 @@ test('find-hanging prints the command that aborts a transaction whose coordinato
   await cli('topic delete __transaction_state')
   const { code, notes } = await cli('transaction find-hanging')
   const abort = 'transaction abort invoices -p 1 --start-offset 1'
-  expect({ code, notes }).toEqual({ code: 1, notes: [`to end it: loggerhead ${abort}`] })
+  expect({ code, notes }).toEqual({ code: 1, notes: [`to abort it: loggerhead ${abort}`] })
   expect(await cli(abort, 'y\n')).toMatchObject({ code: 0 })
   expect(await committed()).toEqual(['before', 'after'])
 })
@@ -98,7 +98,7 @@ test('says what is wrong with an id, a state or an offset', async () => {
   expect(await json('list')).toHaveLength(1)
   expect(await note('list --state open')).toMatch(/^--state open: must be one of Empty, Ongoing/)
   expect(await note('abort invoices -p 1 --start-offset 2')).toMatch(
-    /^no open transaction begins at offset 2/,
+    /^no open transaction starts at offset 2/,
   )
   expect(await note('producers invoices -p 2')).toBe('topic invoices has no partition 2')
 })

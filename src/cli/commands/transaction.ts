@@ -8,7 +8,7 @@ import { abort, showHanging, showProducers } from './transaction/partitions.ts'
 
 const examples = `
 Examples:
-  loggerhead transaction producers invoices      which transaction holds up the consumers of a topic?
+  loggerhead transaction producers invoices      find the transaction that is blocking consumers
   loggerhead transaction list --state ongoing
   loggerhead transaction describe billing-1
   loggerhead transaction terminate billing-1     abort its transaction, and fence its producer
@@ -18,13 +18,13 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const transaction = program
     .command('transaction')
-    .description('show transactions and producers, and end transactions by force')
+    .description('inspect transactions and producers, and forcibly abort transactions')
     .addHelpText('after', examples)
   clusterAction(
     terminal,
     transaction
       .command('list')
-      .description('list the transactional ids of all brokers')
+      .description('list all transactional ids')
       .option('--state <states>', 'only these states, separated by commas, such as ongoing'),
     listAll,
   )
@@ -32,7 +32,7 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     transaction
       .command('describe')
-      .description('show the state, the start and the partitions of transactions')
+      .description('show the state, start time and partitions of transactions')
       .argument('<ids...>', 'transactional ids'),
     describeAll,
   )
@@ -41,7 +41,7 @@ export function register(program: Command, terminal: Terminal): void {
     withPartitionsOption(
       transaction
         .command('producers')
-        .description('show the producers of partitions, and where their open transactions begin')
+        .description('show the producers of partitions, and where their open transactions start')
         .argument('<topics...>', 'topics'),
     ),
     showProducers,
@@ -53,7 +53,7 @@ export function register(program: Command, terminal: Terminal): void {
       .alias('force-terminate')
       .description('abort the open transaction of a transactional id, and fence its producer')
       .argument('<id>', 'the transactional id')
-      .option('--yes', 'do not ask'),
+      .option('--yes', 'skip the confirmation prompt'),
     terminate,
   )
   clusterAction(
@@ -61,7 +61,9 @@ export function register(program: Command, terminal: Terminal): void {
     withPartitionsOption(
       transaction
         .command('find-hanging')
-        .description('find open transactions that no coordinator will end; exit code 1 if there are any')
+        .description(
+          'find open transactions that no coordinator will complete; exits with 1 if there are any',
+        )
         .argument('[topics...]', 'only these topics'),
     ),
     showHanging,
@@ -74,8 +76,8 @@ export function register(program: Command, terminal: Terminal): void {
       .argument('<topic>', 'the topic')
       .requiredOption('-p, --partition <number>', 'the partition')
       .requiredOption('--start-offset <offset>', 'the first offset of the transaction')
-      .option('--force', 'do not ask the coordinators whether the transaction hangs')
-      .option('--yes', 'do not ask'),
+      .option('--force', 'do not check with the coordinators that the transaction is hanging')
+      .option('--yes', 'skip the confirmation prompt'),
     abort,
   )
 }

@@ -85,7 +85,7 @@ test('a new password is typed twice, or is the first line of the input in UTF-8'
     notes: [
       'password for admin: ',
       'new password for ann: ',
-      'the same password again: ',
+      'confirm the password: ',
       expect.stringContaining('differ'),
     ],
   })

@@ -27,14 +27,14 @@ Examples:
 export function register(program: Command, terminal: Terminal): void {
   const user = program
     .command('user')
-    .description('manage users who log in with a password, and their delegation tokens')
+    .description('manage users, their passwords and delegation tokens')
     .addHelpText('after', examples)
   clusterAction(
     terminal,
     user
       .command('create')
-      .description('create a user; you type the password, or write it to standard input')
-      .argument('<name>', 'the name of the user')
+      .description('create a user; prompts for the password, or reads it from standard input')
+      .argument('<name>', 'the user name')
       .option('--replace', 'set a new password if the user exists'),
     createUser,
   )
@@ -43,16 +43,16 @@ export function register(program: Command, terminal: Terminal): void {
     terminal,
     user
       .command('delete')
-      .description('delete users; they also lose their open connections')
-      .argument('<names...>', 'the names of the users'),
+      .description('delete users and close their connections')
+      .argument('<names...>', 'user names'),
     deleteNamedUsers,
   )
   clusterAction(
     terminal,
     user
       .command('revoke')
-      .description('end the sessions, tokens, access keys and subscriptions of users of any kind')
-      .argument('<names...>', 'the names of the users, as in ACLs'),
+      .description('revoke the sessions, tokens, access keys and subscriptions of any kind of user')
+      .argument('<names...>', 'user names, as they appear in ACLs'),
     revokeNamedUsers,
   )
   registerToken(user, terminal)
@@ -62,10 +62,12 @@ async function createUser(run: ClusterRun<CreateOptions>, name: string): Promise
   const { client, terminal, options } = run
   const isKnown = (await listUsers(client)).some(user => user.name === name)
   if (isKnown && !options.replace)
-    throw new UsageError(`the user ${name} exists already: --replace sets a new password`)
+    throw new UsageError(`the user ${name} already exists: use --replace to set a new password`)
   const password = await readNewPassword(terminal, name)
   if (password === '')
-    throw new UsageError('the password must not be empty: type it, or write it to standard input')
+    throw new UsageError(
+      'the password must not be empty: enter it at the prompt, or write it to standard input',
+    )
   const error = await setPassword(client, name, password, new NodeRandom())
   await printOutcomes(run, [{ name, error }], { kind: 'user', done: 'OK' })
 }
@@ -93,7 +95,7 @@ async function deleteNamedUsers(run: ClusterRun, names: readonly string[]): Prom
   )
   const unknown = new KafkaError(
     'RESOURCE_NOT_FOUND',
-    'there is no such user: for one of JAAS, OAuth or a certificate, use `user revoke`',
+    'there is no such user: for a JAAS, OAuth or certificate user, use `user revoke`',
   )
   const outcomes = distinct.map(name => ({ name, error: users.has(name) ? errors.get(name) : unknown }))
   await printOutcomes(run, outcomes, { kind: 'user', done: 'OK' })

@@ -34,7 +34,7 @@ type Kind = string | readonly string[]
 const CURSOR = '\0'
 const RESPONSE_MS = 1_000
 const TOTAL_MS = 2_000
-const FILE = /^(?:files?|dirs?|folder|path)$/
+const FILE = /^(?:files?|dirs?|path)$/
 
 /** Returns the words that may replace `current`, or `files` if the shell should complete a file name. */
 export async function suggest(

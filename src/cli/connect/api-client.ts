@@ -51,10 +51,10 @@ export class ApiClient {
       return this.#rest.requireShape(shape, response)
     const { message } = (result ?? {}) as { message?: unknown }
     if (typeof message === 'string') throw new ApiResponseError(status, message)
-    if (status === 401 || status === 403) throw new ApiResponseError(status, `${origin} refuses the request`)
+    if (status === 401 || status === 403) throw new ApiResponseError(status, `${origin} rejected the request`)
     if (status === 503) throw new ApiResponseError(status, `${origin} is not ready: try again`)
     throw new InputError(
-      `${origin} has responded with status ${status}, and not as the ${title}: check ${flag}`,
+      `${origin} responded with status ${status}, and does not appear to be the ${title}: check ${flag}`,
     )
   }
 }

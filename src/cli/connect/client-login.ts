@@ -44,11 +44,11 @@ async function passwordFrom(
 ): Promise<Omit<PasswordLogin, 'mechanism'>> {
   const user = settings.text('sasl.username')
   if (user === undefined)
-    throw new UsageError('the login has no user: name one with --user, LOGGERHEAD_USER or sasl.username')
+    throw new UsageError('authentication requires a user name: set --user, LOGGERHEAD_USER or sasl.username')
   const password = settings.text('sasl.password') ?? (await askOnce(prompt, `password for ${user}: `))
   if (!password) {
-    const places = 'type it on a terminal, set LOGGERHEAD_PASSWORD, or save it in a profile'
-    throw new UsageError(`the password of ${user} is missing: ${places}`)
+    const places = 'enter it on a terminal, set LOGGERHEAD_PASSWORD, or save it in a profile'
+    throw new UsageError(`the password for ${user} is missing: ${places}`)
   }
   return { user, password, isToken: settings.text('sasl.tokenauth')?.toLowerCase() === 'true' }
 }
@@ -67,7 +67,7 @@ function tokenFrom(settings: ClientSettings, clock: Clock): BearerLogin['token']
   }
   const places = `set LOGGERHEAD_TOKEN, or ${TOKEN_URL}=file:///path/to/token`
   throw new UsageError(
-    text === '' ? `the token is missing: ${places}` : `${text} (${origin}) is no file: ${places}`,
+    text === '' ? `the token is missing: ${places}` : `${text} (${origin}) is not a file: ${places}`,
   )
 }
 

@@ -86,9 +86,9 @@ test('a certificate can be in a file of its own, in a key store or in the settin
   await expect(read({ property: [keyStore] })).rejects.toThrow('server.p12 (-X): ')
 })
 
-test('a user from the command line does not get the password of another one in the file', async () => {
+test('a user from the command line does not get the password for another one in the file', async () => {
   const commandConfig = await fileWith('sasl.username=alice\nsasl.password=hers\nsecurity.protocol=SASL_SSL')
-  await expect(read({ commandConfig, user: 'bob' })).rejects.toThrow('the password of bob is missing')
+  await expect(read({ commandConfig, user: 'bob' })).rejects.toThrow('the password for bob is missing')
   const { login, tls } = await read({ commandConfig, user: 'bob' }, { LOGGERHEAD_PASSWORD: 'his' })
   expect(login).toEqual({
     mechanism: 'SCRAM-SHA-256',
@@ -112,7 +112,7 @@ test.each([
   ['ssl.keystore.location', 'server.p12'],
   ['ssl.keystore.location', 'server.jks'],
   ['ssl.truststore.location', 'authority.p12'],
-])('the password of %s=%s is asked for', async (name, file) => {
+])('the password for %s=%s is asked for', async (name, file) => {
   const options = { property: [`${name}=${certificatePath(file)}`] }
   const { certificate, authorities } = (await read(options, {}, 'secret')).tls!.context()
   expect(certificate ?? authorities).toContain('BEGIN CERTIFICATE')
@@ -160,9 +160,9 @@ test('a user for development gets a token without a signature', async () => {
 test.each([
   [['-X', 'security.protocol=TLS'], 'security.protocol=TLS (-X): must be PLAINTEXT, SSL,'],
   [['-X', 'sasl.mechanism=GSSAPI'], 'sasl.mechanism=GSSAPI (-X): must be PLAIN, SCRAM-SHA-256,'],
-  [['-X', 'sasl.mechanism=PLAIN'], 'the login has no user: name one with --user'],
+  [['-X', 'sasl.mechanism=PLAIN'], 'authentication requires a user name: set --user'],
   [['-X', 'sasl.mechanism=OAUTHBEARER'], 'the token is missing: set LOGGERHEAD_TOKEN'],
-  [['-X', 'sasl.jaas.config=secret'], 'sasl.jaas.config (-X): must be like MODULE required'],
+  [['-X', 'sasl.jaas.config=secret'], 'sasl.jaas.config (-X): must have the form MODULE required'],
   [['-X', 'secret'], '-X: must be name=value'],
   [['-X', 'ssl.enabled.protocols=SSLv3'], 'must contain TLSv1.2 or TLSv1.3'],
   [['--command-config', '/none'], '--command-config: /none cannot be read (ENOENT)'],

@@ -135,7 +135,7 @@ export class ClientSettings {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
     const { brokers, property = [], user, tlsCa, tlsCert, tlsKey, secret = {} } = options
     if (tlsCa !== undefined && options.tlsFingerprint !== undefined)
-      throw new UsageError('--tls-ca and --tls-fingerprint both name the authority: remove one of them')
+      throw new UsageError('--tls-ca and --tls-fingerprint both specify the CA: remove one of them')
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
       settings.#add(
         await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
@@ -275,7 +275,7 @@ function withJaasOptions(entry: Entry): readonly Entry[] {
   const { module, options } = parseJaas(text)
   if (module === undefined)
     throw new UsageError(
-      `sasl.jaas.config (${origin}): must be like MODULE required username="…" password="…";`,
+      `sasl.jaas.config (${origin}): must have the form MODULE required username="…" password="…";`,
     )
   return [
     ['sasl.login.module', module, origin],

@@ -44,11 +44,13 @@ export async function fetchAuthorities(
     if (other) return [{ role: 'current', chain: other }]
     if (own.length > 0) return own
     throw new InputError(
-      'the cluster has no authority of its own: that needs loggerhead.certificates.source=cluster',
+      'the cluster has no CA of its own: this requires loggerhead.certificates.source=cluster',
     )
   } catch (error) {
     if (!chain || !(error instanceof ConnectionError) || !NEEDS_PROOF.includes(error.code ?? '')) throw error
-    terminal.note('this is the authority that signs now. During a rotation, log in to get its successor too')
+    terminal.note(
+      'this is the CA that currently signs. During a rotation, authenticate to also get the next CA',
+    )
     return [{ role: 'current', chain }]
   } finally {
     await client.close()
@@ -61,6 +63,6 @@ export function requireCertificates<List extends readonly AuthorityStatus[]>(aut
     for (const { chain } of authorities) fingerprintOf(chain)
     return authorities
   } catch {
-    throw new InputError('the broker has sent an authority that is not a certificate')
+    throw new InputError('the broker sent an invalid CA certificate')
   }
 }

@@ -44,13 +44,13 @@ export interface ConnectRun {
 const BROKERS = 'localhost:9092'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
-  ['--user <name>', 'log in; you type the password, or set LOGGERHEAD_PASSWORD'],
-  ['--tls', 'encrypt connections, and trust the authorities of the operating system'],
-  ['--tls-ca <file>', 'encrypt connections, and trust the authorities in this file'],
-  ['--tls-fingerprint <sha256>', 'encrypt connections, and trust the authority with this fingerprint'],
-  ['--tls-cert <file>', 'show this certificate to the broker'],
-  ['--tls-key <file>', 'the private key of the certificate, if it is in a file of its own'],
-  ['--command-config <file>', "read the client.properties of Kafka's own tools"],
+  ['--user <name>', 'authenticate as this user; prompts for the password unless LOGGERHEAD_PASSWORD is set'],
+  ['--tls', "use TLS, and trust the operating system's CAs"],
+  ['--tls-ca <file>', 'use TLS, and trust the CAs in this file'],
+  ['--tls-fingerprint <sha256>', 'use TLS, and trust the CA with this fingerprint'],
+  ['--tls-cert <file>', 'client certificate to present to the broker'],
+  ['--tls-key <file>', 'private key of the client certificate, if it is in a separate file'],
+  ['--command-config <file>', "read a client.properties file, as used by Kafka's tools"],
 ]
 
 export function withClusterFlags(command: Command): Command {
@@ -59,17 +59,20 @@ export function withClusterFlags(command: Command): Command {
       '-b, --brokers <list>',
       `host:port, separated by commas (default: LOGGERHEAD_BROKERS or ${BROKERS})`,
     )
-    .option('--profile <profile>', 'use the address and the login of this profile')
+    .option('--profile <profile>', 'use the address and credentials of this profile')
     .option('--timeout <seconds>', 'how long to wait for responses (default: 10), and for a broker to start')
     .option('--json', 'print JSON')
   return withSecurityOptions(command)
 }
 
 export function withSecurityOptions(command: Command): Command {
-  const property = new Option('-X, --property <name=value>', 'one setting of such a file; may be repeated')
+  const property = new Option(
+    '-X, --property <name=value>',
+    'a client property, as in --command-config; may be repeated',
+  )
   const options = securityOptions.map(([flags, description]) => new Option(flags, description))
   for (const option of [...options, property.argParser(collectRepeated).default([])])
-    command.addOption(option.helpGroup('Encryption and login:'))
+    command.addOption(option.helpGroup('TLS and authentication:'))
   return command
 }
 

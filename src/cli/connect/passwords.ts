@@ -25,8 +25,8 @@ export function askOnce(prompt: Prompt, question: string): Promise<string | unde
 export async function readNewPassword(terminal: Terminal, user: string): Promise<string> {
   const typed = terminal.isTyped ? await terminal.askSecret(`new password for ${user}: `) : undefined
   if (typed === undefined) return firstLine(terminal)
-  if (typed === '' || typed === (await terminal.askSecret('the same password again: '))) return typed
-  throw new UsageError('the two passwords differ, so nothing was changed')
+  if (typed === '' || typed === (await terminal.askSecret('confirm the password: '))) return typed
+  throw new UsageError('the passwords do not match, so nothing was changed')
 }
 
 async function firstLine({ input, closeInput }: Terminal): Promise<string> {

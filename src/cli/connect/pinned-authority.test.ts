@@ -60,7 +60,7 @@ test('the fingerprint from the host of a broker gives a client without a login t
   expect((await cli(`certificate fingerprint ${at}`)).lines).toEqual([fingerprint])
   const { bytes, notes } = await cli(`certificate authority ${at} --tls-fingerprint ${fingerprint}`)
   expect(String(bytes).trim()).toBe(broker.authority!.trim())
-  expect(notes).toEqual([expect.stringContaining('log in to get its successor')])
+  expect(notes).toEqual([expect.stringContaining('authenticate to also get the next CA')])
   const withDeadBroker = at.replace('-b ', '-b localhost:1,')
   expect(await cli(`topic list ${withDeadBroker} --tls-fingerprint ${fingerprint} --user ann`)).toMatchObject(
     { code: 0 },
@@ -78,7 +78,7 @@ test('a profile that is made during a rotation works before and after the switch
   expect(await cli('certificate rotate --switch --profile p')).toMatchObject({ code: 0 })
   await expect.poll(async () => (await cli(`certificate fingerprint ${at}`)).lines).not.toEqual([fingerprint])
   expect(await cli('topic list --profile p')).toMatchObject({ code: 0 })
-  expect(await cli(`topic list ${pinned}`)).toMatchObject(failure('or the authority was rotated'))
+  expect(await cli(`topic list ${pinned}`)).toMatchObject(failure('or the CA was rotated'))
 })
 
 test.each(['TLSv1.3', 'TLSv1.2'])(
@@ -114,7 +114,11 @@ test('a man in the middle gets nothing, even if he shows the real authority', as
   damaged[damaged.length - 1]! ^= 1
   const otherHost = real.issue(['other.example'], 1, Date.now())
   const attempts = [
-    [own.key, own.certificate + own.authority + real.certificate, /shows no certificate with|intercepting/],
+    [
+      own.key,
+      own.certificate + own.authority + real.certificate,
+      /presented no certificate with|intercepting/,
+    ],
     [key, `${new X509Certificate(damaged)}${real.certificate}`, /intercepting/],
     [otherHost.key, otherHost.certificate + real.certificate, /its certificate is for other.example/],
   ] as const
@@ -158,6 +162,6 @@ test('there is no fingerprint if the key store lacks the authority', async () =>
   )
   const { at } = await serve({ key, cert: certificate })
   expect(await runCommand(`certificate fingerprint ${at}`.split(' '))).toMatchObject(
-    failure('add that to its key store'),
+    failure("add it to the broker's key store"),
   )
 })

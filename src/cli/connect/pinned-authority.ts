@@ -33,7 +33,8 @@ export async function fetchPinnedAuthority(
   const wanted = parseFingerprint(text)
   if (!wanted)
     throw new UsageError(
-      `${origin} ${text}: must be sha256: and 64 hexadecimal digits, as loggerhead certificate fingerprint prints them`,
+      `${origin} ${text}: must be sha256: followed by 64 hexadecimal digits, as printed by loggerhead ` +
+        'certificate fingerprint',
     )
   return withAnyServer(servers, async address => {
     const server = formatAddress(address)
@@ -46,14 +47,17 @@ export async function fetchPinnedAuthority(
     // The message omits the fingerprint that the server has, because the user would paste it.
     if (!authority)
       throw new InputError(
-        `${server} shows no certificate with the fingerprint of ${origin}. It is another server, or the authority was rotated: run loggerhead certificate fingerprint on a broker's host, and compare`,
+        `${server} presented no certificate with the fingerprint of ${origin}. Either it is a different ` +
+          "server, or the CA was rotated: run loggerhead certificate fingerprint on a broker's host, and " +
+          'compare',
       )
     const context = { ...client.context(), authorities: authority.toString() }
     const trusting = { context: () => context, checksName: client.checksName }
     await chainShownBy(address, trusting, servers.timeoutMs).catch(error => {
       if (!(error instanceof ConnectionError) || error.code !== 'unknown-authority') throw error
       throw new InputError(
-        `${server} shows the authority of ${origin}, but its own certificate is not from it: somebody may be intercepting the connection`,
+        `${server} presented the CA of ${origin}, but its own certificate was not issued by that CA: ` +
+          'someone may be intercepting the connection',
       )
     })
     return context.authorities

@@ -93,7 +93,8 @@ export class RestClient {
     // The library's messages repeat the value, which a hostile server chooses.
     const problem = `${v.getDotPath(issue) ?? 'its body'} is ${issue.input === undefined ? 'missing' : 'invalid'}`
     throw new InputError(
-      `cannot read a response of ${origin} (${problem}): is this the ${this.#server.title}, and does its version match this command?`,
+      `cannot read a response from ${origin} (${problem}): is this the ${this.#server.title}, and does its ` +
+        'version match this command?',
     )
   }
 
@@ -161,14 +162,14 @@ function parseJson(text: string): unknown {
 function unreachable(server: CliService, { origin }: URL, error: NodeJS.ErrnoException): InputError {
   const failure = (reason: string, advice: string) =>
     new InputError(`no ${server.title} at ${origin} (${reason}): ${advice}`)
-  const other = `set another address with ${server.flag} or ${server.variable}`
+  const other = `specify another address with ${server.flag} or ${server.variable}`
   if (error instanceof TlsError && error.problem === 'unknown-authority')
     return failure(error.message, UNKNOWN_AUTHORITY_ADVICE)
   if (error instanceof TlsError)
     return failure(error.message, 'check the URL, --tls-ca, --tls-cert and --tls-key')
-  if (error.code === 'ETIMEDOUT') return failure('it does not answer', 'wait longer with --timeout')
+  if (error.code === 'ETIMEDOUT') return failure('it does not respond', 'wait longer with --timeout')
   if (error.code === 'ECONNRESET' && origin.startsWith('http:'))
-    return failure(error.message, `${other}, with https:// if the port has TLS`)
+    return failure(error.message, `${other}, with https:// if the port uses TLS`)
   if (error.code !== 'ECONNREFUSED') return failure(error.message, other)
   return failure('connection refused', server.hint ? `${server.hint}. Otherwise, ${other}` : other)
 }

@@ -157,7 +157,7 @@ export class ServiceAccess {
     const wantsTls = usesTls || this.#namedUrls()?.every(({ protocol }) => protocol === 'https:')
     const plain = wantsTls && usesLogin && urls.find(url => url.protocol === 'http:' && !isOnThisMachine(url))
     return plain
-      ? `the login was not sent to ${plain.origin}, because your settings require TLS: use https://`
+      ? `credentials were not sent to ${plain.origin}, because your settings require TLS: use https://`
       : undefined
   }
 
@@ -206,7 +206,7 @@ export class ServiceAccess {
       return true
     } catch (error) {
       const cluster = this.settings.text('bootstrap.servers')
-      this.#terminal.note(`the login for ${cluster} is not used: ${cliFailureOf(error).lines[0]}`)
+      this.#terminal.note(`the credentials for ${cluster} are not used: ${cliFailureOf(error).lines[0]}`)
       return false
     }
   }

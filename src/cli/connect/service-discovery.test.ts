@@ -142,7 +142,7 @@ test('an address that leads to another cluster gets no write, although that has 
   expect(await cli(`kv get a -b ${other.address}`)).toMatchObject({ code: 0, lines: [] })
   named.seemsToListenOn(other.url('kv'), 'localhost')
   expect(await cli(`kv put a b -b ${named.address}`)).toMatchObject(
-    failure('own machine or container: run the command there, name a tunnel to it with --endpoints'),
+    failure('own machine or container: run the command there, specify a tunnel to it with --endpoints'),
   )
   // A variable may have the mapped port.
   const env = { ETCDCTL_ENDPOINTS: named.url('kv') }
@@ -288,7 +288,7 @@ test.each([
 ])('refuses an address with the scheme "%s" from a broker', async (scheme, host) => {
   const [named, cli] = [await open(), await openShell()]
   named.seemsToListenOn(named.url('kv'), host, scheme)
-  expect(await cli(`kv get a -b ${named.address}`)).toMatchObject(failure('names no valid URL'))
+  expect(await cli(`kv get a -b ${named.address}`)).toMatchObject(failure('reports no valid URL'))
 })
 
 test.each(['{}', 'null', '{"authorities":[{"chain":"x"}]}'])(
@@ -333,13 +333,15 @@ test.each([
   ['files mount-command f --http-url', '{"name":"f"}', 'command is missing'],
 ])('%s names the field that is wrong in the response %s', async (line, body, problem) => {
   const [{ url }, cli] = [await openStranger({ body }), await openShell()]
-  expect(await cli(`${line} ${url}`)).toMatchObject(failure(`cannot read a response of ${url} (${problem})`))
+  expect(await cli(`${line} ${url}`)).toMatchObject(
+    failure(`cannot read a response from ${url} (${problem})`),
+  )
 })
 
 test('reports a refusal of a registry whose message is no text', async () => {
   const { url } = await openStranger({ status: 500, body: '{"error_code":500,"message":{"toString":1}}' })
   expect(await (await openShell())(`schema get s --schema-registry-url ${url}`)).toMatchObject(
-    failure('refuses the request (500)'),
+    failure('rejected the request (500)'),
   )
 })
 
@@ -389,12 +391,12 @@ test('says what to do if the service is off, the cluster is down, or it is Apach
   const [named, cli] = [await open({ kv: false, schemaRegistry: false }), await openShell()]
   const env = { LOGGERHEAD_BROKERS: named.address }
   for (const line of ['kv get a', 'schema list', 'kv mirror list', 'files list', 'produce t --schema s'])
-    expect(await cli(line, env)).toMatchObject(failure(`of ${named.address} is off`))
+    expect(await cli(line, env)).toMatchObject(failure(`of ${named.address} is disabled`))
   expect(await cli('kv get a -b localhost:1')).toMatchObject(failure('no broker at localhost:1'))
   // Without our own APIs, the broker looks like Apache Kafka.
   const apis = named.context.apis(false)
   vi.spyOn(named.context as { apis: () => unknown }, 'apis').mockReturnValue(apis)
-  expect(await cli('schema list', env)).toMatchObject(failure('name it with --schema-registry-url'))
+  expect(await cli('schema list', env)).toMatchObject(failure('specify it with --schema-registry-url'))
 })
 
 test('the remedies are settings with which a broker opens the port', () => {

@@ -106,7 +106,9 @@ export class ServiceDiscovery {
       const { shortTitle, flag, setting } = this.#service
       if (!first.supports(DescribeServices))
         throw new NoDiscoveryError(
-          `the broker at ${formatAddress(first.address)} is Apache Kafka or an older Loggerhead, and cannot say where its ${shortTitle} is: name it with ${flag}, or with ${setting} in a profile`,
+          `the broker at ${formatAddress(first.address)} is Apache Kafka or an older Loggerhead, and ` +
+            `cannot report where its ${shortTitle} is: specify it with ${flag}, or with ${setting} in a ` +
+            'profile',
         )
       const brokers = [...client.view.brokers.values()]
       const others = brokers.map(({ nodeId }) => async () => {
@@ -168,7 +170,7 @@ export class ServiceDiscovery {
     if (!described || !port?.listeners.length) throw new PortProblem('off')
     const all = candidateUrls(port, broker.address.host)
     if (all.length === 0)
-      throw new PortProblem('failing', `broker ${described.nodeId} names no valid URL for it`)
+      throw new PortProblem('failing', `broker ${described.nodeId} reports no valid URL for it`)
     const urls = this.#isNear(broker) ? all : all.filter(url => !isOnThisMachine(url))
     if (urls.length === 0) throw new PortProblem('local')
     return Promise.any(urls.map(url => this.#requireOwn(client, url, signal, described))).catch(error => {
@@ -200,7 +202,7 @@ export class ServiceDiscovery {
       error => {
         if (error instanceof PortProblem) throw error
         if (error.code === 'ECONNREFUSED')
-          throw new PortProblem('closed', `${url.origin} refuses the connection`)
+          throw new PortProblem('closed', `${url.origin} refused the connection`)
         if (error instanceof TlsError && error.problem === 'unknown-authority')
           throw new InputError(`${url.origin}: ${error.message}: ${UNKNOWN_AUTHORITY_ADVICE}`)
         throw new PortProblem('failing', `${url.origin} cannot be used (${errorMessageOf(error)})`)
@@ -218,11 +220,19 @@ export class ServiceDiscovery {
     const subject = `the ${shortTitle} of ${bootstrap.map(formatAddress).join(',')}`
     const remote = tls ? opening.tls : opening.remote
     const isLocal = bootstrap.every(({ host }) => isLoopback(host))
-    const mapped = `${subject} is not available, because ${problem.message}: let this machine reach that port, or name another address of it with ${flag}`
+    const mapped =
+      `${subject} is not available, because ${problem.message}: make that port reachable from this ` +
+      `machine, or specify another address with ${flag}`
     const texts: Record<PortProblem['kind'], string> = {
-      off: `${subject} is off, or its port was in use: start a broker with ${opening.on}${isLocal ? '' : ` and ${remote}`}`,
-      local: `${subject} serves only the broker's own machine or container: run the command there, name a tunnel to it with ${flag}, or start a broker with ${remote}`,
-      plain: `${subject} has no TLS at ${problem.message}, but the connection to its brokers has: start a broker with ${opening.tls}`,
+      off:
+        `${subject} is disabled, or its port was in use: start a broker with ` +
+        `${opening.on}${isLocal ? '' : ` and ${remote}`}`,
+      local:
+        `${subject} accepts connections only from the broker's own machine or container: run the ` +
+        `command there, specify a tunnel to it with ${flag}, or start a broker with ${remote}`,
+      plain:
+        `${subject} does not use TLS at ${problem.message}, but the connection to its brokers does: ` +
+        `start a broker with ${opening.tls}`,
       failing: mapped,
       closed: mapped,
       foreign: mapped,

@@ -66,7 +66,7 @@ export const EVENT_BUS: CliService = {
   defaultUrl: 'http://localhost:8082',
   opening: listening('events', 8082),
   prefix: '/events/v1',
-  hint: 'it is off unless the broker starts with --dev or with loggerhead.events.enable=true',
+  hint: 'it is disabled unless the broker starts with --dev or with loggerhead.events.enable=true',
 }
 
 export const HTTP_PORT: CliService = {
@@ -83,7 +83,7 @@ export const HTTP_PORT: CliService = {
     remote: 'loggerhead.http.host=0.0.0.0',
     tls: 'loggerhead.http.host=0.0.0.0 and loggerhead.http.tls.enable=true',
   },
-  hint: 'a broker must run, and loggerhead.http.enable must not be false',
+  hint: 'a broker must be running, and loggerhead.http.enable must not be false',
 }
 
 export const CLI_SERVICES: readonly CliService[] = [KV_STORE, REGISTRY, EVENT_BUS, HTTP_PORT]
@@ -91,7 +91,10 @@ export const CLI_SERVICES: readonly CliService[] = [KV_STORE, REGISTRY, EVENT_BU
 export function withUrlOption(command: Command, service: CliService): Command {
   const { flag, title, variable } = service
   const value = service === KV_STORE ? 'list' : 'url'
-  return command.option(`${flag} <${value}>`, `the ${title} (default: ${variable}, or ask the brokers)`)
+  return command.option(
+    `${flag} <${value}>`,
+    `the ${title} (default: ${variable}, or discovered from the brokers)`,
+  )
 }
 
 /**
@@ -109,7 +112,9 @@ export function urlsIn({ text, origin }: ClientSetting, service: CliService, use
       )
     const ways = service === REGISTRY ? '--user, or basic.auth.user.info' : '--user'
     if (url.username || url.password)
-      throw new UsageError(`${origin}: the URL of the ${shortTitle} must have no login: use ${ways}`)
+      throw new UsageError(
+        `${origin}: the URL of the ${shortTitle} must not contain credentials: use ${ways}`,
+      )
     return url
   })
 }

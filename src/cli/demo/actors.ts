@@ -49,7 +49,7 @@ export class DemoActors {
     const keepRunning = async () => {
       while (!signal.aborted) {
         await this.#run(name, program).catch(error =>
-          logger.debug({ event: 'demo-restart', client: name }, `${name} starts again: ${error}`),
+          logger.debug({ event: 'demo-restart', client: name }, `restarting ${name}: ${error}`),
         )
         await pause(world.clock, RESTART_MS, 'demo')
       }
@@ -100,11 +100,11 @@ export class DemoActors {
         const request = { method, url: new URL(url), headers, body: Buffer.from(value ? toJson(value) : '') }
         const { status, body } = await http.send(request, timeoutMs)
         if (status >= 300 && status !== 409)
-          throw new Error(`${method} ${url} has failed with ${status}: ${body}`)
+          throw new Error(`${method} ${url} failed with ${status}: ${body}`)
       },
       sleep: async ms => {
         await pause(world.clock, ms, 'demo')
-        if (!this.#runs.has(end)) throw new Error(`${name} has ended`)
+        if (!this.#runs.has(end)) throw new Error(`${name} has stopped`)
       },
       defer: close => {
         deferred.push(close)

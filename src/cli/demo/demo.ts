@@ -114,13 +114,13 @@ function welcome(brokers: readonly string[], consoleUrl: string | undefined, com
     ? `\nKill a leader, and watch the election:\n  ${consoleUrl}/#/raft?topic=clicks&partition=0\n`
     : ''
   return `
-Three brokers run, and a small shop sends them orders, payments and clicks.
+Three brokers are running, and a simulated shop is sending them orders, payments and clicks.
 
   Console:  ${consoleUrl ?? 'off'}
   Brokers:  ${brokers.join(',')}
 ${election}
-Read along:
+Follow the orders:
   ${command} consume orders --brokers ${brokers[0]}
 
-Ctrl-C stops the brokers, and removes their data.`
+Ctrl-C stops the brokers and deletes their data.`
 }

@@ -53,7 +53,7 @@ export function registryOf({ urlsOf }: DemoActor): RegistryClient {
   const urls = urlsOf('schemas').map(url => new URL(url))
   if (urls.length === 0)
     throw new UsageError(
-      'the demo needs the schema registry: do not switch it off with loggerhead.schemas.enable',
+      'the demo requires the schema registry: do not disable it with loggerhead.schemas.enable',
     )
   return new RegistryClient({
     urls,

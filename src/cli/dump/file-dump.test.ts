@@ -134,7 +134,7 @@ test('ignores the suffix of a file that is being created or deleted', async () =
 
 test('refuses a file whose name belongs to no format', async () => {
   await expect(dump('notes.txt', Buffer.from('x'))).rejects.toThrow(
-    '/data/notes.txt: not the name of a file in a data folder',
+    '/data/notes.txt: not a recognized file name in a data directory',
   )
 })
 

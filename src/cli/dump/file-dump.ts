@@ -79,7 +79,7 @@ export async function* describeFile(
   const name = basename(path).replace(/\.(cleaned|swap|deleted)$/, '')
   if (/^\d{20}(?:\.\d+-\w+)?\.log$/.test(name)) return yield* describeLog(disk, path, options)
   const [, describe] = formats.find(([pattern]) => pattern.test(name)) ?? []
-  if (!describe) throw new UsageError(`${path}: not the name of a file in a data folder`)
+  if (!describe) throw new UsageError(`${path}: not a recognized file name in a data directory`)
   yield* describe(await readWhole(disk, path), path)
 }
 

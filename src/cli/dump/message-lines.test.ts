@@ -102,12 +102,12 @@ describe('names the field that cannot be converted:', () => {
 
   test('unknown names and versions', () => {
     expect(() => decodeHexMessage('Fetch', 4, '')).toThrow(
-      'there is no message Fetch; a valid name is FetchRequest',
+      'there is no message Fetch; expected a name such as FetchRequest',
     )
     expect(() => encodeHexMessage('FetchRequest', 99, {})).toThrow(
       'FetchRequest does not support version 99, only 4 to 18',
     )
-    expect(() => decodeHexMessage('FetchRequest', 4, 'abc')).toThrow('the bytes are not hex')
+    expect(() => decodeHexMessage('FetchRequest', 4, 'abc')).toThrow('the bytes are not hexadecimal')
     expect(() => decodeHexMessage('HeartbeatResponse', 0, '000000')).toThrow('1 bytes after the end')
   })
 })
@@ -203,7 +203,7 @@ describe('the command', { tags: 'system' }, () => {
     [
       2,
       ['decode', 'HeartbeatResponse'],
-      'decode needs NAME VERSION HEX, or --jsonl; see npx loggerhead decode --help',
+      'decode requires NAME VERSION HEX, or --jsonl; see npx loggerhead decode --help',
     ],
     [2, ['encode', '--jsonl', 'X'], '--jsonl reads standard input and takes no arguments'],
   ])('exits with %i for %j', (status, args, line) => {

@@ -18,7 +18,7 @@ import { parseJsonInput } from '../input.ts'
  * line what is wrong.
  */
 export function decodeHexMessage(name: string, version: number, hex: string): MessageJson {
-  if (hex.length % 2 === 1 || !/^[0-9a-f]*$/i.test(hex)) throw new InputError('the bytes are not hex')
+  if (hex.length % 2 === 1 || !/^[0-9a-f]*$/i.test(hex)) throw new InputError('the bytes are not hexadecimal')
   return sayingWhy(() => {
     const message = requireMessage(name)
     return messageToJson(message, version, decode(message, version, Buffer.from(hex, 'hex')))
@@ -82,7 +82,7 @@ function withAdded(text: string, part: 'hex' | 'message', convert: (line: Line) 
 
 function requireMessage(name: string): AnyMessage {
   const message = findAnyMessage(name)
-  if (!message) throw new InputError(`there is no message ${name}; a valid name is FetchRequest`)
+  if (!message) throw new InputError(`there is no message ${name}; expected a name such as FetchRequest`)
   return message
 }
 

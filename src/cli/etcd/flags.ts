@@ -9,38 +9,41 @@ import { UsageError } from '../failure.ts'
 /** The flags that Loggerhead follows, with etcd's defaults. */
 export const SUPPORTED_FLAGS = {
   name: ['default', 'the name of this member'],
-  'data-dir': ['', 'the data folder (default: NAME.etcd)'],
-  'listen-client-urls': ['http://localhost:2379', 'where clients connect'],
-  'advertise-client-urls': ['', 'how clients reach this member, if that is another address'],
-  'listen-peer-urls': ['http://localhost:2380', 'where the other members connect'],
-  'initial-advertise-peer-urls': ['', 'how the other members reach this one'],
+  'data-dir': ['', 'the data directory (default: NAME.etcd)'],
+  'listen-client-urls': ['http://localhost:2379', 'URLs to listen on for clients'],
+  'advertise-client-urls': ['', 'client URLs to advertise, if they differ from the listen URLs'],
+  'listen-peer-urls': ['http://localhost:2380', 'URLs to listen on for other members'],
+  'initial-advertise-peer-urls': ['', 'peer URLs to advertise to other members'],
   'initial-cluster': ['', 'all members, such as a=http://10.0.0.1:2380,b=http://10.0.0.2:2380'],
-  'initial-cluster-state': ['new', 'new, or existing for a member that `etcdctl member add` has announced'],
+  'initial-cluster-state': ['new', 'new, or existing for a member added with `etcdctl member add`'],
   'initial-cluster-token': ['etcd-cluster', 'a secret that all members of a cluster share'],
-  'election-timeout': ['', 'milliseconds after which a silent leader is replaced'],
+  'election-timeout': ['', 'time in milliseconds after which an unresponsive leader is replaced'],
   'quota-backend-bytes': ['0', 'the maximum size of the store; 0 for the default'],
   'auto-compaction-mode': ['periodic', 'periodic or revision'],
-  'auto-compaction-retention': ['0', 'how much of the past is kept, such as 1h or 1000; 0 for everything'],
+  'auto-compaction-retention': ['0', 'how much history to keep, such as 1h or 1000; 0 for everything'],
   'max-txn-ops': ['', 'the maximum number of operations in a transaction'],
   'max-request-bytes': ['', 'the maximum size of a request, up to 8388608'],
-  'watch-progress-notify-interval': ['', 'how often a quiet watch reports its progress, such as 10m'],
-  'listen-metrics-urls': ['', 'where health and metrics are served'],
-  'host-whitelist': ['', 'more names under which HTTP is served without a login; * for all'],
-  'cert-file': ['', 'the certificate for clients, if --listen-client-urls has https://'],
+  'watch-progress-notify-interval': [
+    '',
+    'interval between progress notifications for an idle watch, such as 10m',
+  ],
+  'listen-metrics-urls': ['', 'URLs for health checks and metrics'],
+  'host-whitelist': ['', 'additional host names accepted in unauthenticated HTTP requests; * for all'],
+  'cert-file': ['', 'server certificate, if --listen-client-urls uses https://'],
   'key-file': ['', 'the private key of --cert-file'],
-  'trusted-ca-file': ['', 'the authority whose certificates clients must show'],
-  'client-cert-auth': ['false', 'demand a certificate from clients, as --trusted-ca-file alone does, too'],
-  'peer-cert-file': ['', 'the certificate for the other members, if --listen-peer-urls has https://'],
+  'trusted-ca-file': ['', 'CA that client certificates must be signed by'],
+  'client-cert-auth': ['false', 'require client certificates; implied by --trusted-ca-file'],
+  'peer-cert-file': ['', 'peer certificate, if --listen-peer-urls uses https://'],
   'peer-key-file': ['', 'the private key of --peer-cert-file'],
-  'peer-trusted-ca-file': ['', 'the authority whose certificates the other members must show'],
-  'cipher-suites': ['', 'the allowed ciphers; empty for all that are safe'],
+  'peer-trusted-ca-file': ['', 'CA that peer certificates must be signed by'],
+  'cipher-suites': ['', 'allowed cipher suites; empty for all secure suites'],
   'tls-min-version': ['TLS1.2', 'TLS1.2 or TLS1.3'],
   'tls-max-version': ['TLS1.3', 'TLS1.2 or TLS1.3'],
-  'auth-token': ['simple', 'simple or jwt; of the options of jwt, only ttl has an effect'],
-  'auth-token-ttl': ['', 'seconds until a client that has been idle must log in again'],
+  'auth-token': ['simple', 'simple or jwt; ttl is the only jwt option that has an effect'],
+  'auth-token-ttl': ['', 'seconds after which an idle client must authenticate again'],
   'upgrade-cluster': [
     'false',
-    'use what a new version brings, once all members have it; there is no way back',
+    'enable the features of a new version once all members run it; cannot be undone',
   ],
   'log-level': ['info', 'debug, info, warn, error, panic or fatal'],
   'log-outputs': ['default', 'stderr (the default), stdout or both'],
@@ -88,11 +91,11 @@ const IGNORED_SWITCHES = [
 const ALWAYS = ['peer-client-cert-auth', 'peer-skip-client-san-verification'] as const
 
 const NO_AUTO_TLS =
-  'certificates are not made here: set --cert-file and --key-file, or --peer-cert-file and --peer-key-file'
-const NO_NAMES =
-  'every certificate of the authority is accepted: use an authority that issues no others, and leave the flag out'
-const NO_CRL = 'revoked certificates are not recognized: use certificates with a short life'
-const NO_DISCOVERY = 'discovery is not supported: name all members in --initial-cluster'
+  'automatic certificates are not supported: set --cert-file and --key-file, or --peer-cert-file and ' +
+  '--peer-key-file'
+const NO_NAMES = 'every certificate issued by the CA is accepted: use a dedicated CA, and omit this flag'
+const NO_CRL = 'revocation lists are not supported: use short-lived certificates'
+const NO_DISCOVERY = 'discovery is not supported: list all members in --initial-cluster'
 
 /** The flags that ask for something that Loggerhead cannot do, with the remedy. */
 const REFUSED: readonly (readonly [names: readonly string[], remedy: string])[] = [
@@ -100,14 +103,14 @@ const REFUSED: readonly (readonly [names: readonly string[], remedy: string])[] 
   [['client-cert-allowed-hostname', 'peer-cert-allowed-cn', 'peer-cert-allowed-hostname'], NO_NAMES],
   [
     ['peer-client-cert-file', 'peer-client-key-file'],
-    'members show the certificate in --peer-cert-file in both directions: leave the flag out',
+    'members present the certificate in --peer-cert-file in both directions: omit this flag',
   ],
   [
     ['discovery', 'discovery-token', 'discovery-endpoints', 'discovery-srv', 'discovery-srv-name'],
     NO_DISCOVERY,
   ],
   [['listen-client-http-urls'], 'one port serves everything: use --listen-client-urls'],
-  [['config-file'], 'files are not read: pass its settings as flags or ETCD_ variables'],
+  [['config-file'], 'configuration files are not supported: pass the settings as flags or ETCD_ variables'],
 ]
 const REFUSED_SWITCHES: readonly (readonly [names: readonly string[], remedy: string])[] = [
   [['auto-tls', 'peer-auto-tls'], NO_AUTO_TLS],
@@ -115,7 +118,7 @@ const REFUSED_SWITCHES: readonly (readonly [names: readonly string[], remedy: st
     ['force-new-cluster'],
     'use `loggerhead cluster recover --data DIR`, or restore a snapshot into an empty --data-dir',
   ],
-  [['enable-distributed-tracing'], 'traces are not sent: leave the flag out'],
+  [['enable-distributed-tracing'], 'tracing is not supported: omit this flag'],
 ]
 
 /** A flag as the command declares it. */

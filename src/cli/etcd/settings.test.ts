@@ -120,12 +120,15 @@ describe('the flags of etcd become settings:', () => {
 
 describe('a flag is refused with a remedy:', () => {
   test.each<[Texts, string]>([
-    [{ 'auto-tls': 'true' }, '--auto-tls: certificates are not made here: set --cert-file and --key-file'],
-    [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revoked certificates are not recognized'],
+    [
+      { 'auto-tls': 'true' },
+      '--auto-tls: automatic certificates are not supported: set --cert-file and --key-file',
+    ],
+    [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revocation lists are not supported'],
     [{ 'auth-token': 'other' }, '--auth-token other: must be simple or jwt'],
     [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a time'],
     [{ 'auth-token-ttl': '5m' }, '--auth-token-ttl 5m: must be a number of seconds'],
-    [{ discovery: 'x' }, '--discovery: discovery is not supported: name all members in --initial-cluster'],
+    [{ discovery: 'x' }, '--discovery: discovery is not supported: list all members in --initial-cluster'],
     [
       { name: 'a', 'initial-cluster': cluster, 'listen-peer-urls': 'https://a:1' },
       '--initial-cluster has http://10.0.0.2:2380, but --listen-peer-urls has https://a:1',
@@ -134,11 +137,11 @@ describe('a flag is refused with a remedy:', () => {
       { 'listen-peer-urls': 'a:1', 'initial-cluster': 'default=http://a:1,b=http://b:1' },
       'must be a URL such as',
     ],
-    [{ 'initial-cluster': cluster }, '--initial-cluster has a, b, c, but not this member: set --name'],
+    [{ 'initial-cluster': cluster }, '--initial-cluster lists a, b, c, but not this member: set --name'],
     [{ 'initial-cluster': 'http://a:1' }, '--initial-cluster has http://a:1: must be NAME=URL'],
     [
       { 'watch-progress-notify-interval': '5' },
-      '--watch-progress-notify-interval 5: must be a time such as 5s',
+      '--watch-progress-notify-interval 5: must be a duration such as 5s',
     ],
     [{ 'initial-cluster-state': 'old' }, '--initial-cluster-state old: must be new or existing'],
   ])('%o', (flags, message) => {

@@ -65,7 +65,7 @@ function progressOf({ texts, originOf }: GivenFlags): SettingFlag[] {
   const flag = originOf('watch-progress-notify-interval')
   const ms = parseDurationMs(text || '0')
   if (ms === 0) return []
-  if (ms === undefined) throw new UsageError(`${flag} ${text}: must be a time such as 5s or 10m`)
+  if (ms === undefined) throw new UsageError(`${flag} ${text}: must be a duration such as 5s or 10m`)
   return [{ name: 'loggerhead.kv.watch.progress.ms', text: String(Math.ceil(ms)), flag }]
 }
 
@@ -80,7 +80,8 @@ function loginsOf({ texts, originOf }: GivenFlags): SettingFlag[] {
     const flag = originOf('auth-token')
     const ttl = options.find(option => option.startsWith('ttl='))?.slice('ttl='.length) || '5m'
     const ms = parseDurationMs(ttl)
-    if (ms === undefined) throw new UsageError(`${flag} has ttl=${ttl}: must be a time such as 30s or 10m`)
+    if (ms === undefined)
+      throw new UsageError(`${flag} has ttl=${ttl}: must be a duration such as 30s or 10m`)
     return [{ name, text: String(Math.ceil(ms)), flag }]
   }
   if (kind !== 'simple') throw new UsageError(`${originOf('auth-token')} ${kind}: must be simple or jwt`)
@@ -119,7 +120,7 @@ function membersOf(given: GivenFlags, storedId: number | undefined): SettingFlag
   const members = parseMembers(texts['initial-cluster'], flag)
   const names = [...members.keys()].sort()
   if (names.length > 0 && !members.has(texts.name)) {
-    const text = `${flag} has ${names.join(', ')}, but not this member: set --name, or add ${texts.name}=URL`
+    const text = `${flag} lists ${names.join(', ')}, but not this member: set --name or add ${texts.name}=URL`
     throw new UsageError(text)
   }
   if (names.length === 0)

@@ -95,11 +95,11 @@ test('versions and ciphers apply to all ports', async () => {
 
 describe('certificates that cannot be used are refused:', () => {
   test.each<[Record<string, string>, string]>([
-    [secure, '--listen-client-urls has https://: set --cert-file, too'],
-    [{ ...secure, 'cert-file': server }, '--listen-client-urls has https://: set --key-file, too'],
-    [{ ...secure, ...files, 'client-cert-auth': 'true' }, 'set --trusted-ca-file, too'],
-    [{ ...secure, ...files, 'client-cert-auth': 'True' }, 'set --trusted-ca-file, too'],
-    [{ ...secure, ...files, 'client-cert-auth': '1' }, 'set --trusted-ca-file, too'],
+    [secure, '--listen-client-urls uses https://: also set --cert-file'],
+    [{ ...secure, 'cert-file': server }, '--listen-client-urls uses https://: also set --key-file'],
+    [{ ...secure, ...files, 'client-cert-auth': 'true' }, 'also set --trusted-ca-file'],
+    [{ ...secure, ...files, 'client-cert-auth': 'True' }, 'also set --trusted-ca-file'],
+    [{ ...secure, ...files, 'client-cert-auth': '1' }, 'also set --trusted-ca-file'],
     [{ ...secure, ...files, 'client-cert-auth': 'yes' }, '--client-cert-auth yes: must be true or false'],
     [{ ...secure, ...files, 'key-file': '/missing' }, '--key-file /missing: cannot be read (ENOENT)'],
     [
@@ -110,7 +110,7 @@ describe('certificates that cannot be used are refused:', () => {
       { ...secure, ...files, 'tls-min-version': 'TLS1.1' },
       '--tls-min-version TLS1.1: must be TLS1.2 or TLS1.3',
     ],
-    [peers, '--listen-peer-urls has https://: set --peer-cert-file, too'],
+    [peers, '--listen-peer-urls uses https://: also set --peer-cert-file'],
   ])('%o', async (flags, message) => {
     await expect(configOf(flags)).rejects.toThrow(message)
   })

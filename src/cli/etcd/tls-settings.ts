@@ -73,7 +73,7 @@ async function settingsOfPort(
   /** Returns the text of a file, which the URLs of the port need. */
   const read = async (flag: SupportedFlag): Promise<string> => {
     const path = texts[flag]
-    if (path === '') throw new UsageError(`${originOf(files.urls)} has https://: set --${flag}, too`)
+    if (path === '') throw new UsageError(`${originOf(files.urls)} uses https://: also set --${flag}`)
     try {
       return String(await readWhole(disk, path))
     } catch (error) {

@@ -22,7 +22,7 @@ export function upgradeCluster({ cluster, clock, logger, isWanted }: UpgradeOpti
   const level = cluster.metadata.featureLevel
   if (level >= newest) return () => {}
   const remedy = isWanted
-    ? 'it is raised when all members have this version and --upgrade-cluster'
+    ? 'it will be raised once all members run with this version and --upgrade-cluster'
     : 'when you are sure that you will keep this version, start all members with --upgrade-cluster'
   logger.info(
     { event: 'old-level', featureLevel: level },

@@ -41,7 +41,7 @@ async function add(tool: ToolRun): Promise<void> {
 
 async function remove(tool: ToolRun): Promise<void> {
   if (!tool.has('--force') && !tool.terminal.isTyped)
-    tool.refuse('--remove needs --force, or a terminal to ask on')
+    tool.refuse('--remove requires --force, or a terminal for confirmation')
   const yes = tool.has('--force') ? ['--yes'] : []
   for (const options of selectionsOf(tool)) await tool.json(['acl', 'delete', ...options, ...yes])
 }
@@ -50,11 +50,12 @@ async function remove(tool: ToolRun): Promise<void> {
 function selectionsOf(tool: ToolRun): string[][] {
   const subjects = ['--allow', '--deny'].flatMap(kind => {
     const [principals, hosts] = [tool.forward(`${kind}-principal`), tool.forward(`${kind}-host`)]
-    if (principals.length === 0 && hosts.length > 0) tool.refuse(`needs ${kind}-principal for ${kind}-host`)
+    if (principals.length === 0 && hosts.length > 0)
+      tool.refuse(`requires ${kind}-principal for ${kind}-host`)
     return principals.length === 0 ? [] : [...principals, ...(hosts.length > 0 ? hosts : [`${kind}-host=*`])]
   })
   const grants = grantsOf(tool, subjects.length > 0).filter(([resources]) => resources.length > 0)
-  if (grants.length === 0) tool.refuse('needs a resource, such as --topic, --group or --cluster')
+  if (grants.length === 0) tool.refuse('requires a resource, such as --topic, --group or --cluster')
   return grants.map(([resources, operations]) => [
     ...resources,
     // The cluster has no prefix.
@@ -66,13 +67,13 @@ function selectionsOf(tool: ToolRun): string[][] {
 
 function grantsOf(tool: ToolRun, hasPrincipal: boolean): Grant[] {
   const [isProducer, isConsumer] = [tool.has('--producer'), tool.has('--consumer')]
-  if (tool.has('--idempotent') && !isProducer) tool.refuse('needs --producer for --idempotent')
+  if (tool.has('--idempotent') && !isProducer) tool.refuse('requires --producer for --idempotent')
   if (!isProducer && !isConsumer) {
     const operations = tool.has('--operation') || !hasPrincipal ? tool.all('--operation') : ['all']
     return resourcesOf(tool).map(resource => [[resource], operations])
   }
   if (!tool.has('--topic') || (isConsumer && !tool.has('--group')))
-    tool.refuse('needs --topic for --producer, and --topic and --group for --consumer')
+    tool.refuse('requires --topic for --producer, and --topic and --group for --consumer')
   if (tool.has('--operation') || tool.has('--deny-principal'))
     tool.refuse('takes neither --operation nor --deny-principal with --producer or --consumer')
   const onTopics = ['describe', ...(isProducer ? ['write', 'create'] : []), ...(isConsumer ? ['read'] : [])]

@@ -79,7 +79,7 @@ function clusterIdOf(tool: ToolRun): Promise<string | null> {
 
 async function describeQuorum(tool: ToolRun): Promise<void> {
   if (tool.has('--status') === tool.has('--replication'))
-    tool.refuse('needs either --status or --replication')
+    tool.refuse('requires either --status or --replication')
   const { leader, leaderEpoch, highWatermark, nodes } = await tool.json<QuorumView>(['cluster', 'quorum'])
   const lagOf = (endOffset: number | null) => Math.max(0, highWatermark - (endOffset ?? 0))
   if (tool.has('--replication'))
@@ -110,7 +110,7 @@ async function describeQuorum(tool: ToolRun): Promise<void> {
 async function waitForBrokers(tool: ToolRun): Promise<void> {
   const [brokers, seconds] = tool.args
   if (brokers === undefined || seconds === undefined)
-    return tool.refuse('kafka-ready needs the number of brokers, and a timeout in seconds')
+    return tool.refuse('kafka-ready requires the number of brokers, and a timeout in seconds')
   const wanted = parseCount(brokers, 'the number of brokers')
   const clock = new NodeClock({ keepsAlive: true })
   const endMs = clock.mono() + parseCount(seconds, 'the timeout') * 1000

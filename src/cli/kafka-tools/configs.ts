@@ -47,7 +47,7 @@ function entitiesOf(tool: ToolRun): [Entity, ...Entity[]] {
   const isDefault = tool.has('--entity-default')
   // The parser does not keep the order of different options, which says here what belongs together.
   if (names.length > 0 && (isDefault || names.length !== types.length))
-    tool.refuse('needs one --entity-name for each --entity-type here, or only --entity-default')
+    tool.refuse('requires one --entity-name for each --entity-type here, or only --entity-default')
   const [first, ...others] = [
     ...types.map((text, at) => {
       if (!Object.hasOwn(entityTypes, text))
@@ -58,7 +58,7 @@ function entitiesOf(tool: ToolRun): [Entity, ...Entity[]] {
     }),
     ...Object.values(entityTypes).flatMap(type => tool.all(type.flag).map(name => ({ ...type, name }))),
   ]
-  if (!first) return tool.refuse('needs --entity-type')
+  if (!first) return tool.refuse('requires --entity-type')
   if (others.length > 0 && [first, ...others].some(({ title }) => !title))
     tool.refuse('can combine only the types users and clients')
   return [first, ...others]
@@ -122,8 +122,8 @@ async function allNames(client: KafkaClient, type: AdminResourceName): Promise<s
 async function alter(tool: ToolRun): Promise<void> {
   const entities = entitiesOf(tool)
   const [{ type, name, title }] = entities
-  if (entities.some(one => one.name === undefined)) tool.refuse('needs --entity-name or --entity-default')
-  if (name === null && !title && type !== 'broker') tool.refuse(`needs --entity-name for a ${type}`)
+  if (entities.some(one => one.name === undefined)) tool.refuse('requires --entity-name or --entity-default')
+  if (name === null && !title && type !== 'broker') tool.refuse(`requires --entity-name for a ${type}`)
   // Brackets protect the commas in a value.
   const added = (tool.find('--add-config')?.match(/(?:\[.*?\](?=\s*(?:,|$))|[^,])+/g) ?? []).map(pair => {
     const [key, value] = parsePair(pair, '--add-config')
@@ -131,7 +131,7 @@ async function alter(tool: ToolRun): Promise<void> {
   })
   const deleted = tool.all('--delete-config').flatMap(text => text.split(',').map(key => key.trim()))
   const keys = [...added.map(([key]) => key), ...deleted]
-  if (keys.length === 0) tool.refuse('needs --add-config or --delete-config')
+  if (keys.length === 0) tool.refuse('requires --add-config or --delete-config')
   const pairs = added.map(pair => pair.join('='))
   const deletions = deleted.map(key => `--delete=${key}`)
   if (keys.some(key => SCRAM.test(key))) {
@@ -141,7 +141,7 @@ async function alter(tool: ToolRun): Promise<void> {
       !keys.every(key => SCRAM.test(key)) ||
       (added.length > 0 && deleted.length > 0)
     )
-      tool.refuse('changes the password of one user in a call of its own')
+      tool.refuse('can change the password of only one user per call, with no other changes')
     await alterPassword(tool, name!, added)
   } else if (title) await tool.json(['quota', 'set', ...quotaOptions(entities), ...deletions], pairs)
   else await tool.json(['config', 'set', ...deletions], [type, name ?? 'default', ...pairs])
@@ -157,7 +157,7 @@ async function alterPassword(tool: ToolRun, user: string, added: readonly (reado
   if (added.length === 0) return tool.json(['user', 'delete'], [user])
   const [password, second] = new Set(added.map(([, text]) => /(?:^|,)\s*password=([^,]+)/.exec(text)?.[1]))
   if (password === undefined || second !== undefined)
-    return tool.refuse('needs the same password for each mechanism, as in SCRAM-SHA-512=[password=TEXT]')
+    return tool.refuse('requires the same password for each mechanism, as in SCRAM-SHA-512=[password=TEXT]')
   async function* input() {
     yield Buffer.from(password!)
   }

@@ -78,11 +78,11 @@ async function consume(tool: ToolRun): Promise<void> {
 
 async function consumptionOf(tool: ToolRun): Promise<Omit<Consumption, 'style'>> {
   const regex = tool.has('--include')
-  if (regex === tool.has('--topic')) tool.refuse('needs exactly one of --topic and --include')
-  if (tool.has('--offset') && !tool.has('--partition')) tool.refuse('needs --partition for --offset')
+  if (regex === tool.has('--topic')) tool.refuse('requires exactly one of --topic and --include')
+  if (tool.has('--offset') && !tool.has('--partition')) tool.refuse('requires --partition for --offset')
   const isolation = tool.find('--isolation-level') ?? (await tool.clientSetting('isolation.level'))
   if (isolation !== undefined && !/^read_(?:un)?committed$/.test(isolation))
-    tool.refuse('needs read_committed or read_uncommitted as the isolation level')
+    tool.refuse('requires read_committed or read_uncommitted as the isolation level')
   const fromStart =
     tool.has('--from-beginning') || (await tool.clientSetting('auto.offset.reset')) === 'earliest'
   const partition = findCount(tool, '--partition')

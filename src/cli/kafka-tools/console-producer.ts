@@ -76,12 +76,12 @@ function lineSyntaxOf(tool: ToolRun) {
     separator,
   )
   if (new Set([...ofHeaders, nullMarker]).size < 4 || nullMarker === separator('key.separator'))
-    tool.refuse('needs different texts for null.marker and the separators')
+    tool.refuse('requires different texts for null.marker and the separators')
   let headersSeparator: RegExp
   try {
     headersSeparator = new RegExp(separator('headers.separator'))
   } catch {
-    tool.refuse('needs a regular expression as headers.separator')
+    tool.refuse('requires a regular expression as headers.separator')
   }
   return { hasKey, hasHeaders, ignoresErrors, nullMarker, separator, headersSeparator }
 }

@@ -67,7 +67,7 @@ async function consumerGroups(tool: ToolRun): Promise<GroupListing[]> {
 }
 
 async function groupNames(tool: ToolRun): Promise<readonly string[]> {
-  if (tool.has('--group') === tool.has('--all-groups')) tool.refuse('needs either --group or --all-groups')
+  if (tool.has('--group') === tool.has('--all-groups')) tool.refuse('requires either --group or --all-groups')
   return tool.has('--group') ? tool.all('--group') : (await consumerGroups(tool)).map(({ group }) => group)
 }
 
@@ -127,7 +127,7 @@ async function remove(tool: ToolRun): Promise<void> {
 
 async function removeOffsets(tool: ToolRun): Promise<void> {
   const group = tool.require('--group')
-  if (!tool.has('--topic')) tool.refuse('needs --topic')
+  if (!tool.has('--topic')) tool.refuse('requires --topic')
   for (const { topic, partitions } of chosenTopics(tool)) {
     const only = partitions === undefined ? [] : [`--partitions=${partitions}`]
     await tool.json(['group', 'delete-offsets', `--topics=${topic}`, ...only], [group])
@@ -139,8 +139,8 @@ async function resetOffsets(tool: ToolRun): Promise<void> {
   const flags = [...Object.keys(targets), '--shift-by']
   const [flag, second] = flags.filter(one => tool.has(one))
   if (flag === undefined || second !== undefined)
-    return tool.refuse(`needs exactly one of ${flags.join(', ')}`)
-  if (tool.has('--topic') === tool.has('--all-topics')) tool.refuse('needs either --topic or --all-topics')
+    return tool.refuse(`requires exactly one of ${flags.join(', ')}`)
+  if (tool.has('--topic') === tool.has('--all-topics')) tool.refuse('requires either --topic or --all-topics')
   if (tool.has('--dry-run') && tool.has('--execute')) tool.refuse('takes either --dry-run or --execute')
   const value = tool.require(flag)
   if (/offset|shift/.test(flag) && !(flag === '--shift-by' ? /^[+-]?\d{1,15}$/ : /^\d+$/).test(value))

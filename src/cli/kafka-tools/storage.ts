@@ -42,7 +42,7 @@ async function format(tool: ToolRun): Promise<void> {
     )
     if (!name || !password || (users.get(name) ?? password) !== password)
       return tool.refuse(
-        'needs one password for each user, as in --add-scram SCRAM-SHA-512=[name=NAME,password=TEXT]',
+        'requires one password for each user, as in --add-scram SCRAM-SHA-512=[name=NAME,password=TEXT]',
       )
     users.set(name, password)
   }

@@ -56,7 +56,7 @@ export class ToolRun {
   }
 
   require(flag: string): string {
-    return this.find(flag) ?? this.refuse(`needs ${flag}`)
+    return this.find(flag) ?? this.refuse(`requires ${flag}`)
   }
 
   /** Returns the values of an option as `name=value`. Throws for a name that is not in `supported`. */

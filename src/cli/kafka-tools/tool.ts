@@ -50,7 +50,7 @@ export function parseToolLine(
     if (item.flag === undefined) args.push(item.words[0]!)
     else {
       const flag = resolve(item.flag)
-      if (all.get(flag) && item.value === undefined) throw new UsageError(`${name} ${flag} needs a value`)
+      if (all.get(flag) && item.value === undefined) throw new UsageError(`${name} ${flag} requires a value`)
       if (all.get(flag) === false && item.value !== undefined)
         throw new UsageError(`${name} ${flag} takes no value`)
       values.set(flag, [...(values.get(flag) ?? []), item.value ?? ''])
@@ -63,7 +63,7 @@ export function parseToolLine(
   const [chosen, second] = names.filter(one => one === '' || one === args[0] || values.has(one))
   const instead = `For everything else, see loggerhead ${tool.command} --help`
   if (chosen === undefined || second !== undefined)
-    throw new UsageError(`${name} needs exactly one of ${names.join(', ')}. ${instead}`)
+    throw new UsageError(`${name} requires exactly one of ${names.join(', ')}. ${instead}`)
   values.delete(chosen)
   if (chosen !== '' && chosen === args[0]) args.shift()
   const action = tool.actions[chosen]!
@@ -76,7 +76,7 @@ export function parseToolLine(
     )
   // The argument is not quoted, because it may be a part of a password.
   if (args.length > (action.argumentsMax ?? 0))
-    throw new UsageError(`${called} has an argument that belongs to no option; see ${name} --help`)
+    throw new UsageError(`${called} has an unexpected argument; see ${name} --help`)
   return { action, values, args }
 }
 

@@ -88,7 +88,9 @@ async function alter(tool: ToolRun): Promise<void> {
   for (const { name, partitions } of await topicsToChange(tool)) {
     const { length } = partitions
     if (wanted <= length)
-      throw new InputError(`Topic ${name} already has ${length} partitions, and their number can only grow`)
+      throw new InputError(
+        `Topic ${name} already has ${length} partitions, and the count can only be increased`,
+      )
     await tool.json(['topic', 'add-partitions', `--num=${wanted - length}`], [name])
   }
 }

@@ -10,14 +10,11 @@ import { KvSession, type KvSessionOptions } from './kv-session.ts'
 import { formats } from './output.ts'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
-  ['--cacert <file>', "etcdctl's name for --tls-ca"],
-  ['--cert <file>', "etcdctl's name for --tls-cert"],
-  ['--key <file>', "etcdctl's name for --tls-key"],
-  [
-    '--password <password>',
-    'the password; others can see it here, so better type it, or set ETCDCTL_PASSWORD',
-  ],
-  ['--auth-jwt-token <token>', 'log in with this token'],
+  ['--cacert <file>', "etcdctl's alias for --tls-ca"],
+  ['--cert <file>', "etcdctl's alias for --tls-cert"],
+  ['--key <file>', "etcdctl's alias for --tls-key"],
+  ['--password <password>', 'the password; visible to other users, so prefer the prompt or ETCDCTL_PASSWORD'],
+  ['--auth-jwt-token <token>', 'authenticate with this token'],
 ]
 
 /** The other options of etcdctl. Only those for discovery ask for something, and `KvSession` refuses them. */
@@ -37,11 +34,11 @@ export class EtcdctlCommand extends Command {
     super(name)
     withClusterFlags(withUrlOption(this, KV_STORE))
       .option('--dial-timeout <duration>', 'how long to wait for a connection (default: 2s)')
-      .option('--command-timeout <duration>', 'how long to wait for an answer (default: 5s)')
-      .option('-w, --write-out <format>', `the form of the output: ${formats.join(', ')} (default: simple)`)
+      .option('--command-timeout <duration>', 'how long to wait for a response (default: 5s)')
+      .option('-w, --write-out <format>', `output format: ${formats.join(', ')} (default: simple)`)
       .option('--hex', 'print keys, values and ids in hexadecimal')
     for (const [flags, description] of securityOptions)
-      this.addOption(new Option(flags, description).helpGroup('Encryption and login:'))
+      this.addOption(new Option(flags, description).helpGroup('TLS and authentication:'))
     for (const flags of hiddenOptions) this.addOption(new Option(flags).hideHelp())
   }
 

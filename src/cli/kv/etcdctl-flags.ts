@@ -27,7 +27,7 @@ export async function clusterFlagsOf(
 ): Promise<ClusterFlags> {
   const env = (await outranksVariables(options, variables)) ? {} : variables
   const [cert, key] = [options.cert ?? env.ETCDCTL_CERT, options.key ?? env.ETCDCTL_KEY]
-  if (!cert !== !key) throw badArguments('--cert and --key belong together')
+  if (!cert !== !key) throw badArguments('--cert and --key must be used together')
   const skipsVerification = options.insecureSkipTlsVerify ?? env.ETCDCTL_INSECURE_SKIP_TLS_VERIFY === 'true'
   const allowsPlain = options.insecureTransport ?? env.ETCDCTL_INSECURE_TRANSPORT !== 'false'
   const token = (options.authJwtToken ?? env.ETCDCTL_AUTH_JWT_TOKEN) || undefined

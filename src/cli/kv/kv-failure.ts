@@ -55,12 +55,12 @@ const DEADLINE_EXCEEDED = 4
 const UNIMPLEMENTED = 12
 
 const tlsAdvice: Readonly<Record<TlsProblem, string>> = {
-  'no-tls': 'is this a server without TLS? Then leave out --cacert, and write http:// in --endpoints',
+  'no-tls': 'does this server use TLS? If not, omit --cacert, and use http:// in --endpoints',
   'unknown-authority': UNKNOWN_AUTHORITY_ADVICE,
   'wrong-name': 'connect to one of these names with --endpoints',
-  expired: 'the server needs a new certificate, unless the clock of this machine is wrong',
-  'refused-certificate': 'show a certificate that the server trusts with --cert and --key',
-  'nothing-in-common': 'change the settings of the server',
+  expired: "the server needs a new certificate, unless this machine's clock is wrong",
+  'refused-certificate': 'present a certificate that the server trusts with --cert and --key',
+  'nothing-in-common': "change the server's settings",
   'bad-certificate': 'correct --cert and --key',
 }
 
@@ -70,8 +70,14 @@ export function reasonOf(error: unknown): string {
     const { message, tlsError, problem } = error
     if (tlsError) return `${message}: ${tlsAdvice[tlsError.problem]}`
     if (problem === 'not-understood')
-      return `${message}, which closed the connection: does this port require TLS? Then write https:// in --endpoints, and name its authority with --cacert. Otherwise it is not the port of a key-value store`
-    return `${message}: start a broker with loggerhead start, name another one with --endpoints, or wait longer with --dial-timeout`
+      return (
+        `${message}, which closed the connection: does this port require TLS? If so, use https:// in ` +
+        '--endpoints, and specify its CA with --cacert. Otherwise it is not the port of a key-value store'
+      )
+    return (
+      `${message}: start a broker with loggerhead start, specify another one with --endpoints, or wait ` +
+      'longer with --dial-timeout'
+    )
   }
   if (error instanceof RpcError) {
     if (error.code === DEADLINE_EXCEEDED) return 'context deadline exceeded'

@@ -8,8 +8,8 @@ import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { freePort } from '../../../test/support/harness/process.ts'
 
 test.each([
-  [['--user', 'root'], 128, 'the password of root is missing: type it on a terminal'],
-  [['--cert', 'x'], 128, '--cert and --key belong together'],
+  [['--user', 'root'], 128, 'the password for root is missing: enter it on a terminal'],
+  [['--cert', 'x'], 128, '--cert and --key must be used together'],
   [['--cacert', '/none'], 1, '/none cannot be read (ENOENT)'],
   [
     ['--cacert', import.meta.filename],
@@ -34,7 +34,7 @@ test('says that a port may require TLS, if it closes a connection without it', a
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   const { notes } = await runCommand(['kv', 'get', 'a', '--endpoints', `127.0.0.1:${port}`])
-  expect(notes).toEqual([expect.stringContaining('does this port require TLS? Then write https://')])
+  expect(notes).toEqual([expect.stringContaining('does this port require TLS? If so, use https://')])
 })
 
 test('waits for a server that starts, if the user has chosen how long', async () => {

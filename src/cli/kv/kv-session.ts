@@ -62,7 +62,9 @@ export class KvSession {
     const { env } = terminal
     this.terminal = terminal
     if (options.discoverySrv ?? env.ETCDCTL_DISCOVERY_SRV)
-      throw badArguments('--discovery-srv: brokers are not looked up in DNS, so name them in --endpoints')
+      throw badArguments(
+        '--discovery-srv: DNS discovery is not supported, so list the brokers in --endpoints',
+      )
     this.isJson = options.json === true
     this.format = this.isJson ? 'json' : formatOf(options.writeOut ?? env.ETCDCTL_WRITE_OUT ?? 'simple')
     this.isHex = options.hex ?? env.ETCDCTL_HEX === 'true'

@@ -34,20 +34,20 @@ export interface GetOptions {
 
 export function withGetOptions(command: EtcdctlCommand): EtcdctlCommand {
   return command
-    .option('--prefix', 'all keys that begin with the given one')
-    .option('--from-key', 'all keys from the given one on')
-    .option('--rev <revision>', 'the keys as they were at this revision')
+    .option('--prefix', 'all keys with this prefix')
+    .option('--from-key', 'all keys greater than or equal to this key')
+    .option('--rev <revision>', 'read the keys as of this revision')
     .option('--limit <count>', 'the maximum number of results')
     .option('--order <order>', 'ASCEND or DESCEND')
     .option('--sort-by <target>', 'CREATE, KEY, MODIFY, VALUE or VERSION')
     .option('--keys-only', 'only the keys, without values')
-    .option('--count-only', 'only the number of keys; needs -w fields')
-    .option('--print-value-only', 'only the values, without keys; needs -w simple')
-    .option('--consistency <level>', 'l: linearizable; s: serializable, which may be old (default: l)')
-    .option('--min-create-rev <revision>', 'only keys created since')
-    .option('--max-create-rev <revision>', 'only keys created until')
-    .option('--min-mod-rev <revision>', 'only keys changed since')
-    .option('--max-mod-rev <revision>', 'only keys last changed until')
+    .option('--count-only', 'only the number of keys; requires -w fields')
+    .option('--print-value-only', 'only the values, without keys; requires -w simple')
+    .option('--consistency <level>', 'l: linearizable; s: serializable, which may be stale (default: l)')
+    .option('--min-create-rev <revision>', 'only keys created at or after this revision')
+    .option('--max-create-rev <revision>', 'only keys created at or before this revision')
+    .option('--min-mod-rev <revision>', 'only keys last modified at or after this revision')
+    .option('--max-mod-rev <revision>', 'only keys last modified at or before this revision')
 }
 
 export function rangeRequestOf(
@@ -117,8 +117,8 @@ export interface PutOptions {
 
 export function withPutOptions(command: EtcdctlCommand): EtcdctlCommand {
   return command
-    .option('--lease <id>', 'the lease, in hexadecimal, with which the key ends')
-    .option('--prev-kv', 'print the previous value, too')
+    .option('--lease <id>', 'attach the key to this lease id, in hexadecimal')
+    .option('--prev-kv', 'also print the previous value')
     .option('--ignore-value', 'keep the current value')
     .option('--ignore-lease', 'keep the current lease')
 }
@@ -164,10 +164,10 @@ export interface DelOptions {
 
 export function withDelOptions(command: EtcdctlCommand): EtcdctlCommand {
   return command
-    .option('--prefix', 'all keys that begin with the given one')
-    .option('--from-key', 'all keys from the given one on')
-    .option('--range', 'delete a range at once, without a warning')
-    .option('--prev-kv', 'print the deleted keys and values, too')
+    .option('--prefix', 'all keys with this prefix')
+    .option('--from-key', 'all keys greater than or equal to this key')
+    .option('--range', 'delete a range immediately, without a warning')
+    .option('--prev-kv', 'also print the deleted keys and values')
 }
 
 export function deleteRequestOf(

@@ -49,9 +49,7 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
   if (outcome && 'code' in outcome) {
     const reasons = lines.filter(line => line.startsWith(NOTE))
     if (reasons.length === 0)
-      throw new InputError(
-        `the broker has ended (${outcome.signal ?? `exit code ${outcome.code}`}): see ${log}`,
-      )
+      throw new InputError(`the broker exited (${outcome.signal ?? `exit code ${outcome.code}`}): see ${log}`)
     for (const line of reasons) terminal.note(line.slice(NOTE.length))
     // A folder that is refused may belong to another program, and must not change. But if another start has
     // taken the folder meanwhile, the log is now that of its broker.
@@ -63,7 +61,7 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
   const data = name === './data' ? '' : ` --data ${name}`
   if (!outcome)
     throw new InputError(
-      `the broker is not ready yet, and goes on starting: see loggerhead status${data}, and ${log}`,
+      `the broker is not ready yet, and is still starting: see loggerhead status${data}, and ${log}`,
     )
   await printResult({ terminal, options }, await reportOf(disk, folder), () => [
     (outcome.message as ReadyMessage).text,

@@ -64,7 +64,7 @@ test('a detached broker serves clients at once, and stops gracefully', async () 
   expect(await stop(data)).toMatchObject({ code: 0, lines: [`stopped the broker of ${data}`] })
   expect(await status(data)).toMatchObject({ code: 3, state: 'stopped', pid: null })
   await expect.poll(() => logOf(data), PATIENCE).toContain('"event":"stopped"')
-  expect(await stop(data)).toMatchObject({ code: 0, lines: [`no broker runs on ${data}`] })
+  expect(await stop(data)).toMatchObject({ code: 0, lines: [`no broker is running on ${data}`] })
 })
 
 test('a detached start succeeds although nobody reads its output', async () => {
@@ -111,7 +111,7 @@ test('files that name a living process mean nothing without the lock', async () 
   for (const name of ['.lock', '.lock-holder', '.process']) cpSync(join(data, name), join(copy, name))
   expect(await status(copy)).toMatchObject({ code: 3, state: 'stopped' })
   expect(await runCommand(['status', '--data', copy, '--pid'])).toMatchObject({ code: 3, lines: [] })
-  expect(await stop(copy)).toMatchObject({ code: 0, lines: [`no broker runs on ${copy}`] })
+  expect(await stop(copy)).toMatchObject({ code: 0, lines: [`no broker is running on ${copy}`] })
   expect(await runCommand(['status', '--data', data, '--pid'])).toMatchObject({ lines: [String(pid)] })
   await stop(data)
 })
@@ -122,7 +122,7 @@ test('stop leaves an embedded broker alone, and says why', async () => {
   expect(await status(dataDir)).toMatchObject({ code: 1, state: 'in use', pid: process.pid })
   expect(await stop(dataDir, '--timeout', '1')).toMatchObject({
     code: 1,
-    notes: [expect.stringContaining('end that program')],
+    notes: [expect.stringContaining('stop that program')],
   })
   expect(existsSync(join(dataDir, '.stop-request'))).toBe(false)
 })
@@ -171,7 +171,7 @@ test.runIf(hasSignals)('a cluster ends when its folder is removed', async () => 
   const log = join(await temporaryFolder(), 'cluster.log')
   await detach(data, '--nodes', '2', '--log-file', log)
   rmSync(data, { recursive: true, maxRetries: 10 })
-  await expect.poll(() => readFileSync(log, 'utf8'), PATIENCE).toContain(`${data} cannot be used any more`)
+  await expect.poll(() => readFileSync(log, 'utf8'), PATIENCE).toContain(`${data} can no longer be used`)
 })
 
 const hasScript = process.platform === 'linux' && spawnSync('script', ['--version']).status === 0

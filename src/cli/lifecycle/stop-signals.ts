@@ -27,7 +27,7 @@ export class StopSignals {
    */
   constructor({ isSupervised = false } = {}) {
     const interrupted = interruptListener(
-      signal => this.request(signal, '; repeat it to stop at once'),
+      signal => this.request(signal, '; send it again to stop immediately'),
       () => process.exit(1),
     )
     process.on('SIGTERM', interrupted).on('SIGINT', interrupted)

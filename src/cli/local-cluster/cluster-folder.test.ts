@@ -42,7 +42,8 @@ test('a new cluster gets the id from the settings', async () => {
 test('the data of a single broker is refused and not changed', async () => {
   writeFileSync(join(folder, 'meta.properties'), 'node.id=1\n')
   await expect(openClusterFolder(world, folder, crew(3), null)).rejects.toThrow(
-    `${folder} has the data of a single broker: start it without --nodes. To make it the first broker of a cluster, move the folder to ${folder}/1`,
+    `${folder} contains the data of a single broker: start it without --nodes. To make it the first broker ` +
+      `of a cluster, move the directory to ${folder}/1`,
   )
   expect(await world.disk.list(folder)).toEqual(['meta.properties'])
 })
@@ -57,7 +58,9 @@ test('a cluster takes over the id of the single broker whose folder is its first
 
 test('the data of a cluster is refused for a single broker', async () => {
   await openClusterFolder(world, folder, crew(3), null)
-  const message = `${folder} has the data of a cluster with 3 nodes: start it with --nodes 3, or choose another folder with --data`
+  const message =
+    `${folder} contains the data of a cluster with 3 nodes: start it with --nodes 3, or choose another ` +
+    'directory with --data'
   await expect(requireNoCluster(world.disk, folder)).rejects.toThrow(message)
   await requireNoCluster(world.disk, join(folder, '1'))
 })
@@ -74,7 +77,8 @@ test('nodes can be left out when they have stopped without partitions', async ()
     await writeCheckpoint(world.disk, `${second}/4`, { sequence: 1, isClean, replicas })
   }
   const refusal =
-    'start it with --nodes 4, or choose another folder with --data. To leave out nodes, first run loggerhead cluster remove 4'
+    'start it with --nodes 4, or choose another directory with --data. To reduce the number of nodes, ' +
+    'first run loggerhead cluster remove 4'
   await write(['__cluster_metadata', 'orders'])
   await expect(open(3)).rejects.toThrow(refusal)
   await write([], false)
@@ -112,7 +116,7 @@ test('a damaged file is not replaced', async () => {
   const path = join(folder, 'cluster.properties')
   writeFileSync(path, 'nodes=3\n')
   await expect(openClusterFolder(world, folder, crew(3), null)).rejects.toThrow(
-    `${folder}/cluster.properties is damaged`,
+    `${folder}/cluster.properties is corrupt`,
   )
   expect(readFileSync(path, 'utf8')).toBe('nodes=3\n')
 })
@@ -120,14 +124,14 @@ test('a damaged file is not replaced', async () => {
 test('a folder of workers is refused for nodes, and for fewer workers until the others are empty', async () => {
   const workers = (count: number) => ({ kind: 'workers', count, firstId: 11, isWhole: false }) as const
   await openClusterFolder(world, folder, workers(4), null)
-  const refusal = `${folder} has the data of a cluster with 4 workers: start it with --workers 4`
+  const refusal = `${folder} contains the data of a cluster with 4 workers: start it with --workers 4`
   await expect(openClusterFolder(world, folder, crew(4), null)).rejects.toThrow(refusal)
   await expect(requireNoCluster(world.disk, folder)).rejects.toThrow(refusal)
   const replica = newReplica({ topicId: Buffer.alloc(16), partition: 0, incarnation: 0 }, 'orders')
   await world.disk.makeDirectory(`${folder}/3`)
   await writeCheckpoint(world.disk, `${folder}/3`, { sequence: 1, isClean: true, replicas: [replica] })
   await expect(openClusterFolder(world, folder, workers(2), null)).rejects.toThrow(
-    'To leave out workers, first run loggerhead cluster remove 13,14',
+    'To reduce the number of workers, first run loggerhead cluster remove 13,14',
   )
   await writeCheckpoint(world.disk, `${folder}/3`, { sequence: 2, isClean: true, replicas: [] })
   expect(await openClusterFolder(world, folder, workers(2), null)).toMatchObject({

@@ -69,7 +69,7 @@ export async function openClusterFolder(
     if (isWhole && nodes * 2 <= found.nodes)
       needs.push(await mayVote(disk, rootsOf(numbers.slice(0, nodes)), ids))
     if (needs.includes(true)) {
-      const remedy = `To leave out ${kind}, first run loggerhead cluster remove ${ids}`
+      const remedy = `To reduce the number of ${kind}, first run loggerhead cluster remove ${ids}`
       throw new InputError(`${otherCluster(folder, found)}. ${remedy}`)
     }
     const changed = { ...found, nodes }
@@ -96,7 +96,8 @@ export async function requireNoSingleBroker(
 ): Promise<void> {
   if (!(await disk.exists(`${folder}/${META_FILE}`))) return
   throw new InputError(
-    `${folder} has the data of a single broker: start it without --${kind}. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
+    `${folder} contains the data of a single broker: start it without --${kind}. To make it the first ` +
+      `broker of a cluster, move the directory to ${folder}/1, as described in docs/guides/operations.md`,
   )
 }
 
@@ -148,12 +149,15 @@ export async function findLocalCluster(
   const secret = values.get('secret')
   if (nodes > 0 && clusterId && secret) return { kind, nodes, clusterId, secret }
   throw new InputError(
-    `${path} is damaged: move it away, and start with the same --${kind} as before. The ${kind} keep their data`,
+    `${path} is corrupt: move it away, and start with the same --${kind} as before. The ${kind} keep their data`,
   )
 }
 
 function otherCluster(folder: string, { kind, nodes }: LocalClusterIdentity): string {
-  return `${folder} has the data of a cluster with ${nodes} ${kind}: start it with --${kind} ${nodes}, or choose another folder with --data`
+  return (
+    `${folder} contains the data of a cluster with ${nodes} ${kind}: start it with --${kind} ${nodes}, or ` +
+    'choose another directory with --data'
+  )
 }
 
 function textOf({ kind, nodes, clusterId, secret }: LocalClusterIdentity): string {

@@ -33,7 +33,9 @@ test('another broker on this machine keeps its ports', async () => {
   expect(await replaceOn(9646)).toEqual({ settings: { 'loggerhead.http.port': 0 }, lines: [] })
   expect(await replaceOn(2380)).toEqual({
     settings: { 'loggerhead.kv.listeners': '' },
-    lines: [expect.stringMatching(/^kv-port-taken: .* 2379, 2380, 2381 is in use: .*--set loggerhead\.kv/)],
+    lines: [
+      expect.stringMatching(/^kv-port-taken: .* 2379, 2380, 2381 is already in use: .*--set loggerhead\.kv/),
+    ],
   })
 })
 

@@ -41,7 +41,7 @@ async function isTaken(port: Port, nodeIds: readonly number[], parts: Parts): Pr
   const ports = endpoints.flatMap(first => nodeIds.map(nodeId => localPortOf(first.port, nodeId, port)))
   if (await areFree(network, ports)) return false
   const remedy = `stop the program that uses it, or choose other ports with --set ${setting}=http://localhost:${ports[0]! + 10_000}`
-  const text = `${title} is not served: one of the ports ${ports.join(', ')} is in use: ${remedy}`
+  const text = `${title} is disabled: one of the ports ${ports.join(', ')} is already in use: ${remedy}`
   logger.warn({ event: `${name}-port-taken`, port: ports[0] }, text)
   return true
 }

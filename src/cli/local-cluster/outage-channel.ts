@@ -38,7 +38,7 @@ export function outagesOfSupervisor(): OutageControl {
       waiting.set(question.id, resolve)
       process.send!(
         question,
-        error => error && reject(new KafkaError('BROKER_NOT_AVAILABLE', 'this broker stops')),
+        error => error && reject(new KafkaError('BROKER_NOT_AVAILABLE', 'this broker is stopping')),
       )
     }).finally(() => waiting.delete(question.id))
     if (objection !== undefined) throw new KafkaError('INVALID_REQUEST', objection)

@@ -105,7 +105,7 @@ test('runs three nodes, says once that all are ready, and starts a killed one ag
   process.kill(await processOf(data, 2), 'SIGKILL')
   expect(await command.find('node-ended')).toMatchObject({
     node: 2,
-    text: 'node 2 has ended (SIGKILL); it starts again in 0.5 s',
+    text: 'node 2 exited (SIGKILL); restarting it in 0.5 s',
   })
   expect(await command.find('node-ready')).toMatchObject({ node: 2, text: 'node 2 is ready again' })
   expect(await command.find('peer-lost')).toMatchObject({ node: expect.toBeOneOf([1, 3]), peer: 2 })
@@ -248,7 +248,9 @@ test('wrong settings and the folder of a single broker are refused before any no
   writeFileSync(join(single, 'meta.properties'), '')
   const refused = new Command('--nodes', '3', '--data', single)
   expect(await refused.exit).toEqual([1, null])
-  expect(refused.errors).toMatch(/^loggerhead: \S+ has the data of a single broker: start it without --nodes/)
+  expect(refused.errors).toMatch(
+    /^loggerhead: \S+ contains the data of a single broker: start it without --nodes/,
+  )
 })
 
 test('workers share a host and a port for metrics, and one can go after it was removed', async () => {

@@ -108,7 +108,7 @@ export async function startCluster(
   // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
   const lost = Promise.withResolvers<NodeStartFailure>()
   const watch = new LockMonitor(clock, lock, ({ message }) =>
-    lost.resolve({ lines: [`${folder} cannot be used any more, because ${message}`], exitCode: 1 }),
+    lost.resolve({ lines: [`${folder} can no longer be used, because ${message}`], exitCode: 1 }),
   )
   const interrupted = lifecycle.stopRequested(logger).finally(() => held.release())
   // If all nodes have ended, only the timers for their next start keep this process alive.

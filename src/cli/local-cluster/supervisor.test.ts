@@ -76,7 +76,7 @@ test('a node that dies is started again, after a pause that grows while it keeps
   node(1).beReady(9092)
   node(1).end(null, 'SIGKILL')
   await clock.settle()
-  expect(log).toEqual(['node 1 has ended (SIGKILL); it starts again in 0.5 s'])
+  expect(log).toEqual(['node 1 exited (SIGKILL); restarting it in 0.5 s'])
   await clock.advance(499)
   expect(starts(1)).toBe(1)
   await clock.advance(1)
@@ -87,14 +87,11 @@ test('a node that dies is started again, after a pause that grows while it keeps
   await clock.advance(1)
   expect(starts(1)).toBe(3)
   node(1).beReady(9092)
-  expect(log.slice(1)).toEqual([
-    'node 1 has ended (exit code 1); it starts again in 1 s',
-    'node 1 is ready again',
-  ])
+  expect(log.slice(1)).toEqual(['node 1 exited (exit code 1); restarting it in 1 s', 'node 1 is ready again'])
   await clock.advance(60_001)
   node(1).end(null, 'SIGSEGV')
   await clock.settle()
-  expect(log.at(-1), 'it has run for long').toBe('node 1 has ended (SIGSEGV); it starts again in 0.5 s')
+  expect(log.at(-1), 'it has run for long').toBe('node 1 exited (SIGSEGV); restarting it in 0.5 s')
 })
 
 test('a node that refuses to start ends the start of the cluster, with its reason', async () => {

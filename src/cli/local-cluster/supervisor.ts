@@ -137,7 +137,7 @@ export class Supervisor {
       if (clock.mono() - startedAt > STEADY_MS) restarts = 0
       const pauseMs = backoffMs(restarts++, BACKOFF)
       const fields = { event: 'node-ended', node: nodeId, pauseMs }
-      logger.warn(fields, `node ${nodeId} has ended (${end}); it starts again in ${pauseMs / 1_000} s`)
+      logger.warn(fields, `node ${nodeId} exited (${end}); restarting it in ${pauseMs / 1_000} s`)
       await interruptiblePause(this.#options.clock, pauseMs, 'node-restart', this.#pauses)
     }
   }

@@ -34,7 +34,8 @@ export async function nodesTopology(
   const secured = findSecuredListener(await sourcesOf(others))
   if (secured)
     throw new UsageError(
-      `${secured.text}, but --nodes replaces the listeners by ones without a login: use --workers, which keeps them, or leave the setting out`,
+      `${secured.text}, but --nodes would replace the listeners with unauthenticated ones: use --workers, ` +
+        'which keeps them, or remove the setting',
     )
   const ports = await choosePorts(count, options.port, wanted => freePorts(network, wanted))
   return {

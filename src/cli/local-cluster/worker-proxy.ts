@@ -139,7 +139,7 @@ export class WorkerProxy {
     const exchange = this.#exchanges.get(id)
     this.#exchanges.delete(id)
     const error = new HttpError(
-      jsonResponse(503, { error: 'BROKER_NOT_AVAILABLE', message: 'the worker has ended' }),
+      jsonResponse(503, { error: 'BROKER_NOT_AVAILABLE', message: 'the worker has exited' }),
     )
     exchange?.ended.abort(error)
     exchange?.answer?.reject(error)

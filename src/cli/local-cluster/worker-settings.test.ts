@@ -65,7 +65,7 @@ test('on several machines, workers are brokers of the named cluster, and topics 
 test('refuses a number of workers for which there are no ports', () => {
   const close = load({ ...OF_CLUSTER, listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093' })
   expect(() => requireRoomForPorts(close, 4)).toThrow(
-    '--workers 4: the listener PLAINTEXT needs the ports 9092 to 9095, but CONTROLLER has 9093: choose ports in listeners that are at least 4 apart',
+    '--workers 4: the listener PLAINTEXT needs the ports 9092 to 9095, but CONTROLLER uses 9093: choose ports in listeners that are at least 4 apart',
   )
   requireRoomForPorts(close, 1)
   expect(() => requireRoomForPorts(load({ listeners: 'PLAINTEXT://:65535' }), 2)).toThrow(

@@ -37,15 +37,15 @@ export function parseWorkers(text: string): number {
 /** Throws `UsageError` unless each listener has a port for every worker. */
 export function requireRoomForPorts(config: Config, count: number): void {
   if (config.listeners.length === 0)
-    throw new UsageError('--workers needs a broker: add broker to process.roles, or leave the option out')
+    throw new UsageError('--workers requires a broker: add broker to process.roles, or omit the option')
   const bound = allListenersOf(config).filter(({ port }) => port > 0)
   const sorted = bound.toSorted((a, b) => a.port - b.port)
   for (const [at, { name, port }] of sorted.entries()) {
     const next = sorted.slice(at + 1).find(other => other.port > port)
     if (port + count <= (next?.port ?? PORT_MAX + 1)) continue
     const remedy = next
-      ? `${next.name} has ${next.port}: choose ports in listeners that are at least ${count} apart`
-      : 'there are no such ports: choose a lower one'
+      ? `${next.name} uses ${next.port}: choose ports in listeners that are at least ${count} apart`
+      : 'those ports do not exist: choose a lower one'
     throw new UsageError(
       `--workers ${count}: the listener ${name} needs the ports ${port} to ${port + count - 1}, but ${remedy}`,
     )

@@ -49,7 +49,7 @@ function rivalVariable(env: Terminal['env']): string | undefined {
 }
 
 function unrivalled(choice: Choice, rival: string | undefined): Choice {
-  if (rival) throw new UsageError(`${choice.origin} and ${rival} both name a cluster: remove one of them`)
+  if (rival) throw new UsageError(`${choice.origin} and ${rival} both specify a cluster: remove one of them`)
   return choice
 }
 
@@ -75,7 +75,7 @@ export async function settingsFor(
     const unused = env.LOGGERHEAD_PROFILE || (await new ProfileFolder(env).current().catch(() => undefined))
     if (unused && !hasAddress)
       throw new UsageError(
-        `${rival} takes the place of the profile ${unused}, but names no cluster: add --brokers`,
+        `${rival} overrides the profile ${unused}, but does not specify a cluster: add --brokers`,
       )
     if (unused) noteOnce(terminal, `${rival} takes precedence over the profile ${unused}`)
     return settings
@@ -84,7 +84,8 @@ export async function settingsFor(
   const file = await new ProfileFolder(env).require(name, origin)
   const settings = await ClientSettings.loadProfile(file, options, env)
   const brokers = settings.text('bootstrap.servers')
-  if (!brokers) throw new UsageError(`the profile ${name} names no cluster: set bootstrap.servers in ${file}`)
+  if (!brokers)
+    throw new UsageError(`the profile ${name} does not specify a cluster: set bootstrap.servers in ${file}`)
   if (origin === '--profile') return settings
   if (settings.text(PROTECTED) === 'true') throw protectedError(name)
   noteOnce(terminal, `profile ${name} (${brokers})`)
@@ -101,5 +102,5 @@ export function noteOnce({ note }: Pick<Terminal, 'note'>, line: string): void {
 }
 
 export function protectedError(name: string): UsageError {
-  return new UsageError(`the profile ${name} is protected: name it in each command with --profile ${name}`)
+  return new UsageError(`the profile ${name} is protected: pass --profile ${name} to each command`)
 }

@@ -62,7 +62,7 @@ export class ProfileFolder {
   /** Returns the file of a profile, which need not exist. */
   fileOf(name: string): string {
     if (NAME.test(name)) return this.#path('profiles', `${name}${ENDING}`)
-    throw new UsageError(`${name} is not a valid name for a profile: use letters, digits, '.', '_' and '-'`)
+    throw new UsageError(`${name} is not a valid profile name: use letters, digits, '.', '_' and '-'`)
   }
 
   /** Returns the file of a profile. Throws if it does not exist; `origin` says where the name comes from. */
@@ -88,7 +88,7 @@ export class ProfileFolder {
   }
 
   #path(...names: string[]): string {
-    if (!this.#home) throw new UsageError('profiles need a home folder: set HOME or XDG_CONFIG_HOME')
+    if (!this.#home) throw new UsageError('profiles require a home directory: set HOME or XDG_CONFIG_HOME')
     return join(this.#home, 'loggerhead', ...names)
   }
 }

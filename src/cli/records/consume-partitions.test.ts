@@ -35,7 +35,7 @@ test.each([{ options: [] }, { options: ['--group', 'g'] }])(
     const result = await runCommand(['consume', 't', '--exit', '-b', address, ...options])
     expect(result).toMatchObject({
       code: 1,
-      notes: [expect.stringMatching(/^t-1 cannot be read and is skipped: .*KAFKA_STORAGE_ERROR.*check/)],
+      notes: [expect.stringMatching(/^skipping t-1, which cannot be read: .*KAFKA_STORAGE_ERROR.*check/)],
     })
     expect(result.lines.sort()).toEqual(['0a', '0b', '2a', '2b'])
   },

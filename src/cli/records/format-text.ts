@@ -83,7 +83,7 @@ function closingBrace(format: string, open: number): number {
     else if (format[at] === '{') depth++
     else if (format[at] === '}' && --depth === 0) return at
   }
-  throw new UsageError(`format ${format}: a brace is not closed; write %{ for a brace as text`)
+  throw new UsageError(`format ${format}: a brace is not closed; write %{ for a literal brace`)
 }
 
 export function unknownVerb(verb: string, known: string): UsageError {

@@ -47,7 +47,7 @@ test.each([
   ['%q', '%q is unknown; use %t %k %v'],
   ['%v{rot13}', 'use hex or base64'],
   ['%o{hex5}', 'use ascii, hex64'],
-  ['%h', '%h needs a format of its own'],
+  ['%h', '%h requires a format of its own'],
   ['%h{%o}', '%o is unknown; use %k %v'],
   ['%h{%k', 'a brace is not closed'],
   ['100%', 'it ends with a single %'],

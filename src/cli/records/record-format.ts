@@ -111,7 +111,8 @@ function textEncoder(verb: string, modifier: string | undefined): (text: Buffer 
  * and is itself a format. In this format, `%k` and `%v` are the key and value of the header.
  */
 function headersWriter(modifier: string | undefined): RecordFormatter {
-  if (modifier === undefined) throw new UsageError('format: %h needs a format of its own, such as %h{%k=%v }')
+  if (modifier === undefined)
+    throw new UsageError('format: %h requires a format of its own, such as %h{%k=%v }')
   const writers = parseFormat(modifier).map(part => {
     if ('verb' in part && !'kvKV'.includes(part.verb)) throw unknownVerb(part.verb, '%k %v %K %V in %h{…}')
     return writerOf(part)

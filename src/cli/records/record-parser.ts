@@ -95,7 +95,7 @@ export class RecordParser {
     this.#pending = this.#pending.length === 0 ? chunk : Buffer.concat([this.#pending, chunk])
     yield* this.#take(false)
     if (this.#pending.length > RECORD_BYTES_MAX)
-      throw new InputError(`a record of more than ${RECORD_BYTES_MAX >> 20} MiB: is the format right?`)
+      throw new InputError(`a record exceeds ${RECORD_BYTES_MAX >> 20} MiB: is the format correct?`)
   }
 
   /**
@@ -116,7 +116,7 @@ export class RecordParser {
         break
       }
       if (cursor.at === start)
-        throw new InputError('the format matches an empty text: add an end, such as \\n')
+        throw new InputError('the format matches an empty string: add a delimiter, such as \\n')
       this.#pending = cursor.bytes.subarray(cursor.at)
       yield record
     }
@@ -244,7 +244,7 @@ function readHeader(steps: readonly Step[], cursor: Cursor): HeaderInput {
   const start = cursor.at
   const header: InputRecord = { key: null, value: null, headers: [] }
   readSteps(steps, cursor, header)
-  if (cursor.at === start) throw new InputError('the format of headers matches an empty text')
+  if (cursor.at === start) throw new InputError('the header format matches an empty string')
   return { key: header.key ?? '', value: header.value }
 }
 
@@ -274,7 +274,7 @@ function modifiersOf(verb: string, modifier: string | undefined) {
   const none = { number: undefined, fixed: undefined, encoding: undefined, headers: [] }
   if (verb === 'h') {
     if (modifier === undefined)
-      throw new UsageError('format: %h needs a format of its own, such as %h{%k:%v,}')
+      throw new UsageError('format: %h requires a format of its own, such as %h{%k:%v,}')
     return { ...none, headers: compile(parseFormat(modifier), 'h') }
   }
   if (verb === 'k' || verb === 'v') {
@@ -291,5 +291,7 @@ function modifiersOf(verb: string, modifier: string | undefined) {
 function endlessVerb(verb: string): UsageError {
   const size = sizes[verb]
   const also = size === undefined ? '' : `, or its length before it (%${size}{big32}%${verb})`
-  return new UsageError(`format: where does %${verb} end? Put a text after it, such as %${verb}\\t${also}`)
+  return new UsageError(
+    `format: where does %${verb} end? Put a delimiter after it, such as %${verb}\\t${also}`,
+  )
 }

@@ -44,7 +44,7 @@ export function styleFrom({
   metaOnly?: boolean
 }): RecordStyle {
   if (json || format === 'json') return { json: true, metaOnly }
-  if (metaOnly) throw new UsageError('--meta-only needs --json; in a format, omit %v')
+  if (metaOnly) throw new UsageError('--meta-only requires --json; in a format, omit %v')
   return { json: false, format: compileFormat(format ?? DEFAULT_FORMAT) }
 }
 

@@ -93,16 +93,19 @@ export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSna
       } catch (error) {
         if (error instanceof ConnectionError || isTemporary(error))
           throw new InputError(
-            `nothing was adopted, because the group ${group} cannot get its offsets now (${(error as Error).message}): start all brokers, see loggerhead cluster health, and run this command again`,
+            `nothing was adopted, because the offsets of group ${group} cannot be set now ` +
+              `(${(error as Error).message}): start all brokers, check loggerhead cluster health, and run ` +
+              'this command again',
           )
         if (!(error instanceof KafkaError || error instanceof InputError)) throw error
         const why = error instanceof KafkaError ? error.message : 'it has members'
         lines.push(
-          `The group ${group} cannot get the offsets that the copy lacks (${why}), and may skip records: place it with loggerhead group seek`,
+          `Cannot set the missing offsets of group ${group} (${why}), so it may skip records: set them ` +
+            'with loggerhead group seek',
         )
       }
   if (placed.length > 0)
-    lines.push(`These groups have got the offsets that the copy lacked: ${namesText(placed)}`)
+    lines.push(`Restored the offsets that were missing from the copy for these groups: ${namesText(placed)}`)
   return [...lines, ...report.problems]
 }
 

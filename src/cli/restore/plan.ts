@@ -120,7 +120,8 @@ export async function planRestore(
       found.set(topicId, topic)
     else
       report.notes.push(
-        `an older ${topic.name} is not in the snapshot, and was left out; to get it, add --topic ${topicId}`,
+        `an older ${topic.name} is not in the snapshot, and was skipped; to restore it, add --topic ` +
+          `${topicId}`,
       )
   })
   const unknown = words.find(
@@ -128,7 +129,8 @@ export async function planRestore(
   )
   if (unknown)
     throw new InputError(
-      `${source.url} has no topic ${unknown} to restore; see loggerhead remote list. A topic that this cluster has needs --as`,
+      `${source.url} has no topic ${unknown} to restore; see loggerhead remote list. A topic that exists ` +
+        'in this cluster requires --as',
     )
   const topics = [...Map.groupBy(found.values(), one => one.name).values()].flatMap(same =>
     chooseTopic(
@@ -165,7 +167,7 @@ async function findClusters(
       for (const id of [object.clusterUuid, ...ids]) seen.add(id)
     } catch (error) {
       if (!isObjectDamage(error) || object === named) throw error
-      report.notes.push(`a snapshot was passed over: ${error.message}`)
+      report.notes.push(`a snapshot was skipped: ${error.message}`)
     }
   }
   return clusters
@@ -192,7 +194,7 @@ async function findBeforeDeletion(
       if (topics.length === ids.size) break
     } catch (error) {
       if (!isObjectDamage(error)) throw error
-      report.notes.push(`a snapshot that may have newer offsets was passed over: ${error.message}`)
+      report.notes.push(`a snapshot that may contain newer offsets was skipped: ${error.message}`)
     }
   }
   return best
@@ -226,7 +228,7 @@ function chooseSnapshot(
   const lines = clusters.map(
     one => `\n  --snapshot ${one.name}  (${timeText(one.timeMs)}, topics: ${one.topics.length})`,
   )
-  throw new InputError(`${source.url} has several clusters; choose one:${lines.join('')}`)
+  throw new InputError(`${source.url} contains several clusters; choose one:${lines.join('')}`)
 }
 
 /** A restored topic that is deleted later has the name of its source, which lacks all newer records. */
@@ -241,8 +243,8 @@ function withoutReplaced(same: readonly PlannedTopic[], report: RestoreReport): 
   for (const { name, topicId } of same.filter(({ isDeleted }) => isDeleted))
     report.notes.push(
       alive.length > 0
-        ? `a deleted ${name} was left out; to get it, add --topic ${topicId} --as NAME`
-        : `${name} had been deleted, or its tiering switched off; it comes back as of its last upload`,
+        ? `a deleted ${name} was skipped; to restore it, add --topic ${topicId} --as NAME`
+        : `${name} had been deleted, or its tiering disabled; it is restored as of its last upload`,
     )
   return alive.length > 0 ? alive : same
 }
@@ -256,8 +258,11 @@ function chooseTopic(same: readonly PlannedTopic[], report: RestoreReport): Plan
       one =>
         `--topic ${one.topicId} (written ${timeText(one.writtenAtMs)}${one.isDeleted ? ', then deleted' : ''})`,
     )
-    report.problems.push(`the store has several topics named ${topic.name}; choose ${choices.join(' or ')}`)
-  } else if (origin) report.problems.push(`${topic.name} was itself being restored; take it from ${origin}`)
+    report.problems.push(
+      `the store contains several topics named ${topic.name}; choose ${choices.join(' or ')}`,
+    )
+  } else if (origin)
+    report.problems.push(`${topic.name} was itself being restored; restore it from ${origin}`)
   else return [topic]
   return []
 }
@@ -284,7 +289,7 @@ async function readTopic(
         if (!isObjectDamage(error)) throw error
         if (mayBePurged && (await hasOnlyLateMarks(archive)))
           return void report.notes.push(
-            `${stored.name}-${partition} has only the remains of a deleted history`,
+            `${stored.name}-${partition} contains only the remains of a deleted history`,
           )
         if (!options.skipsDamage)
           throw new InputError(`${error.message}; to use an older manifest, add --skip-damaged`)

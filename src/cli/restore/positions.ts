@@ -41,10 +41,11 @@ export class RestoredPositions {
   /** What the fitting has found so far, as sentences. */
   get notes(): string[] {
     const lists = [
-      ['these groups had read lost records, and go on at the end', this.#ahead],
-      ['the next records of these groups are deleted, so they go on at the start', this.#behind],
+      ['these groups had consumed records that are now lost, and resume at the end', this.#ahead],
+      ['the next records for these groups were deleted, so they resume at the start', this.#behind],
       [
-        'these groups lack an offset in some partitions, where auto.offset.reset decides; see loggerhead group seek',
+        'these groups have no offset in some partitions, where auto.offset.reset applies; see loggerhead ' +
+          'group seek',
         this.#incomplete,
       ],
     ] as const

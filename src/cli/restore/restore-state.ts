@@ -68,7 +68,7 @@ export async function restoreSchemas(
     }
   if (hasOthers && missing.size > 0) {
     report.problems.push(
-      `the registry has other schemas already; delete ${SCHEMAS_TOPIC} to get those of the snapshot`,
+      `the registry already contains other schemas; delete ${SCHEMAS_TOPIC} to restore those in the snapshot`,
     )
     return
   }
@@ -165,7 +165,7 @@ export async function restoreSubscriptions(
     const { name } = saved
     const lacking = saved.positions.find(({ topic }) => !positions.has(topic))
     if (lacking) {
-      report.problems.push(`the subscription ${name}: it also needs the topic ${lacking.topic}`)
+      report.problems.push(`the subscription ${name}: it also requires the topic ${lacking.topic}`)
       continue
     }
     const subscription = JSON.stringify({ ...saved, positions: positions.fit(name, saved.positions) })
@@ -204,7 +204,7 @@ export async function restoreAccess(
 ): Promise<void> {
   const present = new Set(credentials.length > 0 ? (await listUsers(client)).map(({ name }) => name) : [])
   for (const [name, saved] of Map.groupBy(credentials, one => one.name)) {
-    if (present.has(name)) report.notes.push(`user ${name} exists already, and keeps its password`)
+    if (present.has(name)) report.notes.push(`user ${name} already exists, and keeps its password`)
     for (const { mechanism, iterations, salt, storedKey, serverKey } of present.has(name) ? [] : saved) {
       const keys = Buffer.concat([storedKey, serverKey].map(key => Buffer.from(key, 'base64')))
       const error = await setCredential(client, {
@@ -221,6 +221,6 @@ export async function restoreAccess(
   if (acls.length === 0) return
   // One request has all rules, because some of them alone could lock this client out.
   const error = (await createAcls(client, acls)).find(Boolean)
-  if (error) report.problems.push(`access rules were refused: ${error.message}`)
-  else report.restored.push('the access rules')
+  if (error) report.problems.push(`ACLs were rejected: ${error.message}`)
+  else report.restored.push('the ACLs')
 }

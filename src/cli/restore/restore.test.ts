@@ -110,7 +110,7 @@ test.each([1, 3])('%i brokers get back topics, settings and offsets, and go on f
     // The new cluster has written snapshots and swept since, and has touched nothing of the old one.
     expect([...before.keys()].filter(name => !fixture.bucket.objects.has(name))).toEqual([])
     expect(fixture.bucket.overwritten).toEqual([])
-    expect((await restore(fixture)).notes).toContain('orders exists already, and was left as it is')
+    expect((await restore(fixture)).notes).toContain('orders already exists, and was left unchanged')
   }, brokers),
 )
 
@@ -241,7 +241,7 @@ test('early members stop a restore while the topics are closed, and each group e
     expect(() => fixture.leader('plain').append(Buffer.alloc(0), null)).toThrow('being restored')
     await fixture.cluster.pause(50_000)
     await commitOffsets(client, 'slow', [{ topic: 'orders', partition: 0, offset: 0 }])
-    expect((await restore(fixture)).notes).toEqual([expect.stringMatching(/go on at the start: slow/)])
+    expect((await restore(fixture)).notes).toEqual([expect.stringMatching(/resume at the start: slow/)])
     expect(await fetchCommitted(client, 'slow')).toMatchObject([{ offset: 1 }])
   }))
 
@@ -349,10 +349,10 @@ test('without a snapshot the manifests describe the topic, and a topic in the wa
       await fixture.cluster.pause(60_000)
       await createPlain(fixture, 'orders')
       await fixture.produce('orders', ['more', 'than', 'before'])
-      expect((await restore(fixture)).problems).toEqual([expect.stringContaining('in the way')])
+      expect((await restore(fixture)).problems).toEqual([expect.stringContaining('a different topic named')])
       await deleteTopics(fixture.cluster.client, ['orders'])
       const { notes, lost } = await restore(fixture)
-      expect(notes).toEqual([expect.stringContaining('expire now')])
+      expect(notes).toEqual([expect.stringContaining('will now expire')])
       expect(lost).toContainEqual(expect.stringContaining('no snapshot'))
       expect(fixture.replicas('orders', 2)).toHaveLength(1)
     },
@@ -390,7 +390,7 @@ test.each([true, false])(
       for (const late of [mark, mark.replace(/marks.*/, 'manifest-9-0123456789abcdef')])
         bucket.objects.set(late, Buffer.alloc(0))
       if (!isDeleted) return expect(restore(fixture)).rejects.toThrow('--skip-damaged')
-      expect((await restore(fixture)).notes).toContain('old-0 has only the remains of a deleted history')
+      expect((await restore(fixture)).notes).toContain('old-0 contains only the remains of a deleted history')
       expect(await fixture.consume('orders')).toEqual(['a'])
     }),
 )
@@ -626,6 +626,6 @@ test.each([
     const { notes } = await restore(fixture, { configs: new Map([['retention.ms', '3600000']]) })
     await cluster.pause(20_000)
     expect(await fixture.consume('t')).toEqual(['a1', 'a2'])
-    expect(notes).toEqual([`t has got ${kept}, because the defaults of this cluster would delete more`])
+    expect(notes).toEqual([`t was given ${kept}, because this cluster's defaults would delete more data`])
   }),
 )

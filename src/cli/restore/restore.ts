@@ -78,12 +78,13 @@ interface Filled extends PlannedTopic {
  */
 const NOT_SAVED: Readonly<Record<string, (snapshot: RestoreSnapshot) => string | false>> = {
   __transaction_state: () =>
-    'transactional ids. A transaction near the end may be there only in some partitions',
-  __share_group_state: ({ queues }) => queues.length === 0 && 'any positions and settings of share groups',
-  __push_state: ({ subscriptions }) => subscriptions.length === 0 && 'any subscriptions of the event bus',
+    'transactional ids. A transaction near the end may be present in only some partitions',
+  __share_group_state: ({ queues }) => queues.length === 0 && 'any share group offsets and settings',
+  __push_state: ({ subscriptions }) => subscriptions.length === 0 && 'any event bus subscriptions',
 }
 const UNKNOWN_GROUPS =
-  'a group without offsets skips the restored records by default, so place it with loggerhead group seek'
+  'a group without offsets skips the restored records by default, so set its offsets with loggerhead group ' +
+  'seek'
 /** They name the brokers of the lost cluster. */
 const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
 /** A topic with more partitions gets one line in the report. */
@@ -102,7 +103,7 @@ export async function restoreCluster(
   const own = new Map((await client.refresh(null)).map(({ name, topicId }) => [name, topicId]))
   const { snapshot, topics } = await planRestore(options, new Set(own.values()), report)
   if (!snapshot && topics.length + report.problems.length === 0)
-    throw new InputError(`${source.url} has nothing of another cluster; see loggerhead remote list`)
+    throw new InputError(`${source.url} contains no data from another cluster; see loggerhead remote list`)
   const isWhole = words.length === 0
   // Without these defaults, a topic could expire records that it had kept.
   if (snapshot && isWhole)
@@ -123,7 +124,7 @@ export async function restoreCluster(
   filled.sort((a, b) => (a.name < b.name ? -1 : 1))
   if (snapshot?.schemas.length) {
     if (topics.some(({ name }) => name === SCHEMAS_TOPIC)) await restoreSchemas(client, snapshot, report)
-    else report.notes.push(`records may need the schemas; to get these, add --topic ${SCHEMAS_TOPIC}`)
+    else report.notes.push(`records may need the schemas; to restore them, add --topic ${SCHEMAS_TOPIC}`)
   }
   if (snapshot)
     await restoreGroupPositions(client, snapshot, new RestoredPositions(snapshot, filled), isWhole, report)
@@ -168,16 +169,20 @@ async function resumeTopic(topic: PlannedTopic, { client }: ClusterRestoreOption
     return (await client.requireTopic(name)).topicId
   if (pending || !(await hasRecords(client, topic)))
     report.problems.push(
-      `another topic ${name} is in the way, perhaps one that a client has created; stop its clients, save any records that it has, delete it, and run this command again. Or keep both, with --topic ${topicId} --as NAME`,
+      `a different topic named ${name} already exists, perhaps created by a client; stop its clients, save ` +
+        'any records it contains, delete it, and run this command again. To keep both, use --topic ' +
+        `${topicId} --as NAME`,
     )
   else if (
     isClosedAtFirst(topic) &&
     !(await hasReached(client, name, [{ partition: 0, endOffset: JUMP_OFFSETS_MIN }]))
   )
     report.notes.push(
-      `${name} was created anew, so it lacks its old settings, and its offsets begin again. Its consumers may have skipped new records: stop them, and run loggerhead group seek GROUP --topics ${name} --to start`,
+      `${name} was recreated, so its old settings are gone and its offsets have restarted. Its consumers ` +
+        `may have skipped new records: stop them, and run loggerhead group seek GROUP --topics ${name} ` +
+        '--to start',
     )
-  else if (name !== SCHEMAS_TOPIC) report.notes.push(`${name} exists already, and was left as it is`)
+  else if (name !== SCHEMAS_TOPIC) report.notes.push(`${name} already exists, and was left unchanged`)
   return undefined
 }
 
@@ -238,7 +243,7 @@ async function keepRetention(
     changes.map(one => ({ operation: 'set', ...one })),
   )
   const values = changes.map(one => `${one.name}=${one.value}`).join(' and ')
-  report.notes.push(`${name} has got ${values}, because the defaults of this cluster would delete more`)
+  report.notes.push(`${name} was given ${values}, because this cluster's defaults would delete more data`)
 }
 
 function alterTopic(client: KafkaClient, name: string, changes: readonly AdminConfigChange[]): Promise<void> {
@@ -339,7 +344,8 @@ async function copyTopics(
       if (manifest) report.lost.push(text)
       else
         report.problems.push(
-          `${name} stays closed, since it lacks ${text}; to do without these records, add --skip-damaged`,
+          `${name} remains unavailable because it is missing ${text}; to continue without these records, ` +
+            'add --skip-damaged',
         )
     }
   })
@@ -383,14 +389,15 @@ async function reportTopic(topic: Filled, client: KafkaClient, report: RestoreRe
   if (uploaded.length === 0) {
     const why = isTiered(new Map(Object.entries(configs))) ? 'none had been uploaded' : 'it was not tiered'
     if (MOUNT_SOURCE in configs) report.restored.push(`the mount ${name}`)
-    else report.lost.push(`all records of ${name}, because ${why}; the topic is back, and empty`)
+    else report.lost.push(`all records of ${name}, because ${why}; the topic was recreated empty`)
     return
   }
   const retentionMs = Number(await settingOf(client, name, 'retention.ms'))
   const expires = retentionMs >= 0 && (await settingOf(client, name, 'cleanup.policy'))?.includes('delete')
   if (expires && uploaded.some(({ oldestMs }) => oldestMs + retentionMs < client.clock.wall()))
     report.notes.push(
-      `${name} has records that are older than retention.ms=${retentionMs}, and expire now; to keep them, delete it, and restore it with --topic-config retention.ms=-1`,
+      `${name} contains records older than retention.ms=${retentionMs}, which will now expire; to keep ` +
+        'them, delete it, and restore it with --topic-config retention.ms=-1',
     )
   report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(topic.bytes)}`)
   if (partitions > LISTED_PARTITIONS_MAX) {
@@ -405,7 +412,7 @@ async function reportTopic(topic: Filled, client: KafkaClient, report: RestoreRe
   for (let index = 0; index < partitions; index++) {
     const one = byIndex.get(index)
     const place = one
-      ? `from offset ${one.endOffset} on; its last upload was at ${timeText(one.writtenAtMs)}`
+      ? `from offset ${one.endOffset} onwards; its last upload was at ${timeText(one.writtenAtMs)}`
       : 'at all, because it has no upload'
     report.lost.push(`any records of ${name}-${index} ${place}`)
   }
@@ -416,7 +423,7 @@ function lossesOf(snapshot: RestoreSnapshot | undefined, isWhole: boolean): stri
     return [
       snapshot
         ? `the progress of groups in these topics since ${timeText(snapshot.timeMs)}; ${UNKNOWN_GROUPS}`
-        : `the offsets of groups in these topics, because no snapshot has them; ${UNKNOWN_GROUPS}`,
+        : `the offsets of groups in these topics, because no snapshot contains them; ${UNKNOWN_GROUPS}`,
     ]
   if (!snapshot)
     return [
@@ -431,6 +438,6 @@ function lossesOf(snapshot: RestoreSnapshot | undefined, isWhole: boolean): stri
     changes,
     ...snapshot.leftOut,
     ...internal,
-    'any delegation tokens, access keys, and settings of brokers that are no defaults for topics',
+    'any delegation tokens, access keys, and broker settings other than topic defaults',
   ]
 }

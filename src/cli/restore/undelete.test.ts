@@ -129,7 +129,7 @@ test('a restore of the cluster takes the topic that has replaced a deleted one',
     await begin(fixture, ['new'])
     fixture.cluster.hosts.get(1)!.loseDisk()
     await fixture.cluster.start(1)
-    expect((await restore(fixture, {})).notes).toEqual([expect.stringContaining('a deleted t was left out')])
+    expect((await restore(fixture, {})).notes).toEqual([expect.stringContaining('a deleted t was skipped')])
     expect(await fixture.consume('t')).toEqual(['new'])
   }))
 

@@ -75,7 +75,7 @@ async function findRegistry(options: ClusterFlags & { decode?: boolean }, termin
   if (!found.isGuess || options.decode) return new RegistryClient(found)
   // Any program may have the default port. It gets no password, and little time.
   if (found.authorization)
-    throw new InputError(`name their registry with ${REGISTRY.flag} or ${REGISTRY.variable}`)
+    throw new InputError(`specify their registry with ${REGISTRY.flag} or ${REGISTRY.variable}`)
   return new RegistryClient({ ...found, timeoutMs: GUESS_MS })
 }
 
@@ -108,9 +108,11 @@ export async function openEncoder(
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       const isFirst = part === 'value' && encoders.value?.type === 'PROTOBUF' && options.message === undefined
-      const advice = isFirst ? '; this is for its first message: name another one with --message' : ''
+      const advice = isFirst
+        ? "; the schema's first message type was used: choose another with --message"
+        : ''
       throw new SchemaMismatchError(
-        `the ${part} of record ${count} does not fit its schema: ${error.message}${advice}`,
+        `the ${part} of record ${count} does not match its schema: ${error.message}${advice}`,
       )
     }
   }
@@ -135,7 +137,8 @@ async function encoderOf(registry: RegistryClient, usual: string, wanted: string
   })
   if (found.ruleSet)
     throw new InputError(
-      `the schema ${wanted} has rules, such as for encryption, and this command runs none: use a serializer`,
+      `the schema ${wanted} has rules, such as for encryption, which this command does not run: use a ` +
+        'serializer',
     )
   const asUnusable = (error: unknown) => {
     throw error instanceof SchemaError

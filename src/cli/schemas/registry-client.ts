@@ -69,12 +69,13 @@ export class RegistryClient extends RegistryApi {
     const { origin, status } = response
     const result = response.result as { error_code?: unknown; message?: unknown } | undefined
     if (status === 200 && result !== undefined) return this.#rest.requireShape(shape, response)
-    const refusal = typeof result?.message === 'string' ? result.message : `${origin} refuses the request`
+    const refusal = typeof result?.message === 'string' ? result.message : `${origin} rejected the request`
     if (typeof result?.error_code === 'number') throw new RegistryResponseError(result.error_code, refusal)
     if (status === 401 || status === 403)
-      throw new RegistryResponseError(status, `${origin} refuses the request`)
+      throw new RegistryResponseError(status, `${origin} rejected the request`)
     throw new InputError(
-      `${origin} has answered with status ${status}, and not as a schema registry: check --schema-registry-url`,
+      `${origin} responded with status ${status}, and does not appear to be a schema registry: check ` +
+        '--schema-registry-url',
     )
   }
 

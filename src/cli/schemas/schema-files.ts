@@ -64,7 +64,7 @@ export async function checkSchema(
 /** A registry takes any name for a subject, so a misspelled one would go unnoticed. */
 export async function warnIfEmpty({ registry, terminal }: RegistryRun, subject: string): Promise<void> {
   if ((await registry.versionsOf(subject)).length === 0)
-    terminal.note(`the subject ${subject} has no versions: is its name right?`)
+    terminal.note(`the subject ${subject} has no versions: is its name correct?`)
 }
 
 /** Returns the text of a file, or of standard input for `-`. */
@@ -81,9 +81,9 @@ async function readFiles(
   file: string,
 ): Promise<SchemaFile[]> {
   const type = (options.type?.toUpperCase() as SchemaType | undefined) ?? schemaTypeOf(file)
-  if (!type && schemaTypeOf(subject)) throw new UsageError('name the subject first, and then the file')
+  if (!type && schemaTypeOf(subject)) throw new UsageError('specify the subject first, and then the file')
   if (!type)
-    throw new UsageError(`${file} does not end with .avsc, .json, .proto: name its format with --type`)
+    throw new UsageError(`${file} does not end with .avsc, .json or .proto: specify its format with --type`)
   const source = { disk: new NodeDisk(), read: (path: string) => readText(terminal, path) }
   const references = options.reference.map(parseReference)
   return readSchemaFiles(source, { subject, path: file, type, references, folders: options.protoPath })
@@ -93,7 +93,7 @@ async function readFiles(
 function asInputError(error: unknown): never {
   if (!(error instanceof SchemaFileError)) throw error
   const advice = error.isImportMissing
-    ? ': name its folder with --proto-path, or its subject with --reference'
+    ? ': specify its directory with --proto-path, or its subject with --reference'
     : error.likelyType
       ? `: if it is ${error.likelyType === 'AVRO' ? 'Avro' : 'JSON Schema'}, add --type ${error.likelyType.toLowerCase()}`
       : ''

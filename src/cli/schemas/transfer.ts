@@ -80,7 +80,9 @@ export async function exportSchemas({ registry, terminal, options }: RegistryRun
     `{"format":"${FORMAT}","versions":[${lines(versions)}\n],"settings":[${lines(settings)}\n]}`,
   ])
   if (registry.hasLogin)
-    terminal.note(`versions in the export: ${all.length}; it lacks any subject that this user may not see`)
+    terminal.note(
+      `versions in the export: ${all.length}; subjects that this user is not authorized to see are omitted`,
+    )
 }
 
 export async function importSchemas(run: RegistryRun, [file]: [string]): Promise<void> {
@@ -102,9 +104,9 @@ export async function importSchemas(run: RegistryRun, [file]: [string]): Promise
     const request = { id: one.id, version: one.version, ...definitionOf(one) }
     const stored = await registry
       .read(Registration, 'POST', urlPath`/subjects/${one.subject}/versions`, request)
-      .catch(naming(one, '; until then, the mode IMPORT refuses new schemas, which could take its ids'))
+      .catch(naming(one, '; until then, IMPORT mode rejects new schemas, which could take its ids'))
     if (one.ruleSet && !stored.ruleSet)
-      terminal.note(`${subjectVersionKey(one)} has rules, and this registry has not kept them`)
+      terminal.note(`${subjectVersionKey(one)} has rules, and this registry did not keep them`)
     progress.show(() => ({
       name: 'importing',
       done,
@@ -227,7 +229,8 @@ function naming(version: RegistryVersion, more = ''): (error: unknown) => never 
   return error => {
     if (!(error instanceof RegistryResponseError)) throw error
     throw new InputError(
-      `the import has stopped at ${subjectVersionKey(version)}: ${error.message}; correct that, and run it again${more}`,
+      `the import stopped at ${subjectVersionKey(version)}: ${error.message}; correct that, and run it ` +
+        `again${more}`,
     )
   }
 }
@@ -239,5 +242,5 @@ function parseExport(text: string, file: string): Export {
   } catch {
     // The message below says what is wanted.
   }
-  throw new InputError(`${file} is not the whole output of loggerhead schema export`)
+  throw new InputError(`${file} is not the complete output of loggerhead schema export`)
 }

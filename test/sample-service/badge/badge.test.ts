@@ -39,5 +39,7 @@ test('a service uses the contract of another in the name of its caller', () =>
 
 test("a caller who cannot reach a service's port gets nothing through its contract", () =>
   play(async badgeOf => {
-    expect(await badgeOf('alice', 3)).toMatch(/^403 .*PORT_NOT_REACHABLE.*the guestbook is not served here/)
+    expect(await badgeOf('alice', 3)).toMatch(
+      /^403 .*PORT_NOT_REACHABLE.*the guestbook is disabled on this broker/,
+    )
   }))

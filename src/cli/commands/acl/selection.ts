@@ -41,10 +41,11 @@ export function newRulesFrom(options: AclOptions): Acl[] {
     ...subjectsFrom(AclPermission.DENY, options.denyPrincipal, options.denyHost),
   ]
   if (resources.length === 0)
-    throw new UsageError('acl create needs a resource: --topic, --group, --cluster, or another one')
-  if (operations.length === 0) throw new UsageError('acl create needs --operation, such as --operation read')
+    throw new UsageError('acl create requires a resource, such as --topic, --group or --cluster')
+  if (operations.length === 0)
+    throw new UsageError('acl create requires --operation, such as --operation read')
   if (options.allowPrincipal.length + options.denyPrincipal.length === 0)
-    throw new UsageError('acl create needs --allow-principal or --deny-principal, such as User:ann')
+    throw new UsageError('acl create requires --allow-principal or --deny-principal, such as User:ann')
   const patternType = patternTypeFrom(options) ?? PatternType.LITERAL
   return resources.flatMap(resource =>
     subjects.flatMap(({ permission, principal, host }) =>
@@ -132,7 +133,7 @@ function subjectsFrom(
 /** Returns the principal of a new rule. It is missing if only the address is given. */
 function requireUser(principal: string | null): string {
   if (principal !== null) return principal
-  throw new UsageError('--allow-host needs --allow-principal, and --deny-host needs --deny-principal')
+  throw new UsageError('--allow-host requires --allow-principal, and --deny-host requires --deny-principal')
 }
 
 /** Returns the address of a new rule, which is any address if none is given. */
@@ -140,7 +141,7 @@ function requireAddress(host: string | null): string {
   if (host === null || host === '*') return '*'
   if (ipPrefixOf(host) !== undefined) return host
   throw new UsageError(
-    `${host}: must be an IP address or a range such as 10.0.0.0/8, because rules do not know the names of hosts`,
+    `${host}: must be an IP address or a range such as 10.0.0.0/8, because ACLs do not support host names`,
   )
 }
 

@@ -51,7 +51,7 @@ export async function runBackup(
   const everyMs = options.every === undefined ? undefined : (parseDuration(options.every) ?? 0)
   if (everyMs !== undefined && everyMs < 1_000)
     throw new UsageError(`--every ${options.every}: must be a duration of at least 1s, such as 6h`)
-  if (everyMs !== undefined && keep === undefined) throw new UsageError('--every needs --keep')
+  if (everyMs !== undefined && keep === undefined) throw new UsageError('--every requires --keep')
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const from = (await folderConfigFrom(options)).logDirs.map(name => disk.absolute(name))
   const run = { terminal, options, disk, clock, from, dir: disk.absolute(dir), keep, isInterrupted: false }
@@ -100,7 +100,7 @@ async function backUpOnce(run: BackupRun): Promise<boolean> {
   const progress = new ReadProgress(disk, terminal, clock)
   const requireWanted = () => {
     if (!run.isInterrupted) return
-    throw new InputError(`interrupted${keep ? '' : `: the backup in ${dir} is not complete; remove it`}`)
+    throw new InputError(`interrupted${keep ? '' : `: the backup in ${dir} is incomplete; remove it`}`)
   }
   let isChecking = false
   const options = {
@@ -127,7 +127,8 @@ async function backUpOnce(run: BackupRun): Promise<boolean> {
   await report(run, backup, deleted)
   if (foreign > 0)
     terminal.note(
-      `${series!.folder} has backups of an earlier cluster, or that cannot be read. These ${foreign} stay until you delete them`,
+      `${series!.folder} contains backups that are unreadable or belong to an earlier cluster. These ` +
+        `${foreign} are kept until you delete them`,
     )
   return isGood
 }
@@ -135,7 +136,7 @@ async function backUpOnce(run: BackupRun): Promise<boolean> {
 /** A data folder that cannot be written is no reason to give up a backup. */
 async function tellBroker(run: BackupRun, change: (status: BackupStatus) => BackupStatus): Promise<void> {
   await updateBackupStatus(run.disk, run.from[0]!, change).catch(error => {
-    run.terminal.note(`the metrics of the broker will not show this backup: ${cliFailureOf(error).lines[0]}`)
+    run.terminal.note(`the broker's metrics will not show this backup: ${cliFailureOf(error).lines[0]}`)
   })
 }
 
@@ -160,32 +161,35 @@ async function report(run: CommandRun, backup: BackupResult, deleted: readonly s
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
   const path = directories.length === 1 ? directories[0]! : parentOf(directories[0]!)
-  const advice = `to restore it: ${terminal.command} restore ${path} --data ${directories.map(() => 'FOLDER')}`
+  const advice = `to restore it: ${terminal.command} restore ${path} --data ${directories.map(() => 'DIR')}`
   await printResult(run, result, () =>
     brokers > 1
       ? [
           result.consistent
             ? `${copied}, with every record acknowledged before ${since}`
             : `${copied}, with every record that this broker of the cluster had at ${since}`,
-          ...(snapshot ? [`${snapshot} has all regions of the key-value store`] : []),
+          ...(snapshot ? [`${snapshot} contains all regions of the key-value store`] : []),
           advice,
         ]
       : [`${copied}, with every record acknowledged before ${since}`, advice],
   )
   for (const one of run.options.json ? [] : deleted) terminal.note(`deleted the old backup ${one}`)
   if (elsewhere)
-    terminal.note(`the backup lacks ${partitionsText(elsewhere)} of other brokers: back up every broker`)
+    terminal.note(
+      `the backup does not include ${partitionsText(elsewhere)} on other brokers: back up every broker`,
+    )
   if (tiered.length > 0)
     terminal.note(
-      `of ${namesText(tiered)}, the backup has only what is on the disk; older records are only in the bucket. After a restore, run: ${terminal.command} remote adopt`,
+      `for ${namesText(tiered)}, the backup contains only local data; older records are only in the ` +
+        `bucket. After a restore, run: ${terminal.command} remote adopt`,
     )
   for (const { name, damage, missing } of damaged)
     terminal.note(
-      `${name} is damaged, and so is its backup: ${damage ?? `it is missing ${describeRanges(missing)}`}`,
+      `${name} is corrupt, and so is its backup: ${damage ?? `it is missing ${describeRanges(missing)}`}`,
     )
   if (flaws.length > 0) {
     const more = flaws.length > FLAWS_SHOWN ? `; and ${flaws.length - FLAWS_SHOWN} more` : ''
     const reasons = `${flaws.slice(0, FLAWS_SHOWN).join('; ')}${more}`
-    terminal.note(`the backup is not of one moment, and may have parts of transactions: ${reasons}`)
+    terminal.note(`the backup is not a consistent snapshot, and may contain partial transactions: ${reasons}`)
   }
 }

@@ -32,7 +32,7 @@ test('cluster balance raises the number of replicas, and empties a broker', { ta
   expect(shown.lines).toContainEqual(expect.stringMatching(/^orders-0 +\d +\d,\d,\d$/))
   const refused = await cli('cluster balance --replicas 3', 'n\n')
   expect(refused).toMatchObject({ code: 1, lines: [] })
-  expect(refused.notes.at(-1)).toBe('nothing was changed; add --yes to go on without a question')
+  expect(refused.notes.at(-1)).toBe('nothing was changed; add --yes to proceed without confirmation')
   expect(await places('orders')).toEqual(before)
 
   expect(await cli('cluster balance --replicas 3', 'y\n')).toMatchObject({
@@ -40,7 +40,7 @@ test('cluster balance raises the number of replicas, and empties a broker', { ta
     lines: ['6 partitions moved.'],
   })
   for (const replicas of await places('orders')) expect(replicas.toSorted()).toEqual([1, 2, 3])
-  expect((await cli('cluster balance --yes')).lines).toEqual(['The partitions are where they should be.'])
+  expect((await cli('cluster balance --yes')).lines).toEqual(['No partitions need to move.'])
 
   expect(await cli('cluster balance --without 3 --yes')).toMatchObject({
     code: 2,
@@ -93,18 +93,18 @@ test('cluster balance refuses what the brokers cannot do, and says what to do in
   const { cluster, cli } = await start({ topics: ['orders'] })
   const notes = async (args: string) => (await cli(`cluster balance --yes ${args}`)).notes
   expect(await notes('--replicas 4')).toEqual([
-    '--replicas 4: there are only 3 brokers that can have partitions',
+    '--replicas 4: there are only 3 brokers that can host partitions',
   ])
   expect(await notes('--without 7')).toEqual(['--without 7: there is no such broker'])
   expect(await notes('--topic order')).toEqual(['there is no topic order, did you mean orders?'])
   await cluster.kill(2)
   expect(await notes('--timeout 20')).toEqual([
-    'broker 2 cannot be reached: start it again, or give its partitions to others with --without 2',
+    'broker 2 is unreachable: restart it, or move its partitions to other brokers with --without 2',
   ])
 })
 
 test('cluster balance has nothing to do for a single broker', async () => {
   const { broker } = await startLiveBroker({ topics: ['orders'] })
   const { code, lines } = await runCommand(['cluster', 'balance', '-b', broker.address])
-  expect({ code, lines }).toEqual({ code: 0, lines: ['The partitions are where they should be.'] })
+  expect({ code, lines }).toEqual({ code: 0, lines: ['No partitions need to move.'] })
 })

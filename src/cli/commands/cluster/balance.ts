@@ -43,13 +43,13 @@ interface BalanceOptions extends BalancePlanOptions {
 }
 
 const examples = `
-Clients go on working while partitions move. Ctrl-C ends the command, and the next call
-continues.
+Clients keep working while partitions move. If you interrupt the command, run it again to
+continue.
 
 Examples:
   loggerhead cluster balance --dry           show what would move
-  loggerhead cluster balance --replicas 3    after a single broker has become a cluster
-  loggerhead cluster balance                 after a broker was added
+  loggerhead cluster balance --replicas 3    after expanding a single broker into a cluster
+  loggerhead cluster balance                 after adding a broker
   loggerhead cluster balance --replicas 3 --topic orders     change the replication factor of one topic`
 
 export function registerBalance(cluster: Command, terminal: Terminal): void {
@@ -57,12 +57,12 @@ export function registerBalance(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('balance')
-      .description('distribute partitions evenly over the brokers')
-      .option('--replicas <count>', 'the number of replicas of each partition (default: as it is)')
-      .option('--without <ids>', 'brokers that shall have no partitions, separated by commas')
+      .description('distribute partitions evenly across the brokers')
+      .option('--replicas <count>', 'replication factor (default: unchanged)')
+      .option('--without <ids>', 'brokers to move all partitions off, separated by commas')
       .option('--topic <name>', 'only this topic; may be repeated', collectRepeated, [])
       .option('--dry', 'show what would move without moving it')
-      .option('--yes', 'do not ask')
+      .option('--yes', 'skip the confirmation prompt')
       .addHelpText('after', examples),
     balance,
     PLANNER_CLIENT_ID,
@@ -81,7 +81,7 @@ export async function balance(run: ClusterRun<BalanceOptions>): Promise<void> {
   const brokers = await findBrokers(client, topics, without, drained)
   if (drained.length > 0 && !options.json)
     terminal.note(
-      `drained brokers get no partitions, until you run loggerhead cluster drain --cancel ${drained}`,
+      `drained brokers receive no partitions until you run loggerhead cluster drain --cancel ${drained}`,
     )
   requireEnough(partitions, brokers, factor)
   const isWhole = options.topic.length === 0
@@ -169,7 +169,8 @@ async function requireInPlace(
     if (misplaced.length === 0) return
     if (!(await pauses.next()))
       throw new InputError(
-        `${namesText(sortPartitions(misplaced).map(partitionName))}: not where the plan says, because somebody has cancelled a move or created a partition meanwhile; repeat this command`,
+        `${namesText(sortPartitions(misplaced).map(partitionName))}: placement differs from the plan, ` +
+          'because a move was cancelled or a partition was created in the meantime; run this command again',
       )
   }
 }
@@ -194,7 +195,8 @@ async function findBrokers(
   const lost = wanted.find(({ nodeId, isReached }) => !isReached && used.has(nodeId))
   if (lost)
     throw new InputError(
-      `broker ${lost.nodeId} cannot be reached: start it again, or give its partitions to others with --without ${lost.nodeId}`,
+      `broker ${lost.nodeId} is unreachable: restart it, or move its partitions to other brokers with ` +
+        `--without ${lost.nodeId}`,
     )
   return locateBrokers(
     client,
@@ -217,7 +219,7 @@ function requireEnough(
   const count = brokers.length
   const all = count === 1 ? 'there is only 1 broker' : `there are only ${count} brokers`
   if (factor !== undefined && factor > count)
-    throw new UsageError(`--replicas ${factor}: ${all} that can have partitions`)
+    throw new UsageError(`--replicas ${factor}: ${all} that can host partitions`)
   const large = findTooLarge(partitions, count)
   if (factor === undefined && large)
     throw new UsageError(
@@ -251,10 +253,12 @@ export async function move(
     progress.end()
   })
   for (const { topic, partition, error } of failures)
-    terminal.note(`${topic}-${partition} does not move: ${kafkaText(error)}`)
+    terminal.note(`cannot move ${topic}-${partition}: ${kafkaText(error)}`)
   if (blocked.length > 0) warnBlocked(terminal, blocked)
   if (left > blocked.length)
-    terminal.note(`${partitionsText(left)} left. The same command continues. Moves that have begun go on.`)
+    terminal.note(
+      `${partitionsText(left)} left. Moves that have started will finish; run the same command to continue.`,
+    )
   if (left > 0 || failures.length > 0) terminal.exit(1)
   return { left, blocked, failures }
 }
@@ -264,6 +268,8 @@ export function warnBlocked(terminal: Terminal, blocked: readonly TopicPartition
   const names = [...new Set(sortPartitions(blocked).map(({ topic, partition }) => `${topic}-${partition}`))]
   terminal.note(`${partitionsText(names.length)} cannot move without a leader: ${namesText(names)}`)
   terminal.note(
-    'Start the brokers that have the copies. If they are lost for good, run loggerhead cluster recover. If no copy is left, loggerhead cluster recover --empty lets a partition begin again without records. Then repeat this command.',
+    'Start the brokers that host the replicas. If they are permanently lost, run loggerhead cluster ' +
+      'recover. If no replica remains, loggerhead cluster recover --empty reinitializes a partition without ' +
+      'records. Then run this command again.',
   )
 }

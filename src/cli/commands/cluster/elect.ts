@@ -18,19 +18,19 @@ interface ElectOptions extends ClusterFlags, PartitionsOption {
 }
 
 const examples = `
-The preferred leader of a partition is the first broker in its list of replicas.
+The preferred leader of a partition is the first broker in its replica list.
 
 Examples:
-  loggerhead cluster elect                         after a broker has come back
-  loggerhead cluster elect orders -p 0 --unclean   accept the loss of records to get a leader`
+  loggerhead cluster elect                         after a broker has restarted
+  loggerhead cluster elect orders -p 0 --unclean   elect a leader, even if records are lost`
 
 export function registerElect(cluster: Command, terminal: Terminal): void {
   const command = cluster
     .command('elect')
-    .description('let the preferred leaders of partitions take over')
+    .description('move leadership to the preferred leaders of partitions')
     .argument('[topics...]', 'only these topics')
-    .option('--unclean', 'for partitions without a leader: elect a replica that may lack records')
-    .option('--yes', 'do not ask before an unclean election')
+    .option('--unclean', 'for leaderless partitions: elect a replica that may be missing records')
+    .option('--yes', 'skip the confirmation prompt for an unclean election')
     .addHelpText('after', examples)
   clusterAction(terminal, withPartitionsOption(command), elect)
 }
@@ -46,7 +46,7 @@ async function elect(run: ClusterRun<ElectOptions>, topics: readonly string[]): 
     ])
   const notes = [
     `Without a leader: ${namesText(due.map(partitionName))}`,
-    'Records that the new leader lacks are gone after that, even if producers got an answer.',
+    'Records that the new leader does not have will be lost, even if they were acknowledged.',
   ]
   const question = `Elect leaders for ${partitionsText(due.length)}?`
   if (unclean && !(await isConfirmed(run, notes, question))) return

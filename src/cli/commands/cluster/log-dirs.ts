@@ -27,10 +27,10 @@ export function registerLogDirs(cluster: Command, terminal: Terminal): void {
   )
   const command = logDirs
     .command('move')
-    .description('begin to move replicas to another log directory of their broker')
+    .description('start moving replicas to another log directory on the same broker')
     .argument('<topics...>', 'topics')
-    .requiredOption('--broker <id>', 'the broker')
-    .requiredOption('--to <dir>', 'one of its log directories')
+    .requiredOption('--broker <id>', 'the broker id')
+    .requiredOption('--to <dir>', 'the destination log directory')
   clusterAction(terminal, withPartitionsOption(command), move)
 }
 

@@ -15,8 +15,8 @@ export function registerMembers(cluster: Command, terminal: Terminal): void {
   withClusterFlags(
     cluster
       .command('members')
-      .description('show which brokers are alive according to gossip, and how busy they are')
-      .option('--seen-by <id>', 'ask this broker instead of any'),
+      .description("show broker liveness according to gossip, and each broker's load")
+      .option('--seen-by <id>', 'query this broker (default: any broker)'),
   ).action(async (options: MembersOptions) => {
     const asked = options.seenBy === undefined ? undefined : parseNonNegative(options.seenBy, '--seen-by')
     const view = await withClient({ terminal, options }, client => describeMembers(client, asked))

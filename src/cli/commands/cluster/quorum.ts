@@ -11,7 +11,7 @@ export function registerQuorum(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('quorum')
-      .description('show which nodes vote on the metadata, and how much of it each has'),
+      .description('show the metadata quorum: its voters and their replication progress'),
     showQuorum,
   )
 }

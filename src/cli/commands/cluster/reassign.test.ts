@@ -47,7 +47,7 @@ test('a throttled move is listed, can be cancelled, and leaves no throttle', { t
   expect(await json('cluster reassign list')).toMatchObject([{ topic: 'orders', adding: [2], removing: [1] }])
   expect(await cli('cluster reassign cancel orders')).toMatchObject({
     lines: ['TOPIC   PARTITION  STATUS', 'orders          0  cancelled'],
-    notes: ['the throttle is removed'],
+    notes: ['the throttle was removed'],
   })
   await expect.poll(() => places('orders')).toEqual([[1]])
 
@@ -55,7 +55,7 @@ test('a throttled move is listed, can be cancelled, and leaves no throttle', { t
   const entry = { topic: 'orders', partition: 0, replicas: [3, 2, 1], log_dirs: ['any', 'any', 'any'] }
   writeFileSync(file, JSON.stringify({ version: 1, partitions: [entry] }))
   expect((await cli(`cluster reassign start --file ${file} --throttle 1000000000`)).code).toBe(0)
-  expect(await cli('cluster reassign wait')).toMatchObject({ code: 0, notes: ['the throttle is removed'] })
+  expect(await cli('cluster reassign wait')).toMatchObject({ code: 0, notes: ['the throttle was removed'] })
   await expect.poll(() => places('orders')).toEqual([[3, 2, 1]])
   await expect.poll(throttles).toEqual([])
 })
@@ -89,10 +89,10 @@ test('a broker is unregistered only after it is drained and stopped', { tags: 's
   await place('other', [1])
   const refusal = async (line: string) => (await cli(`cluster ${line} --yes`)).notes.join()
   expect(await refusal('unregister 3')).toBe(
-    'broker 3 still has 2 partitions (wide-0, small-0): first run loggerhead cluster drain 3',
+    'broker 3 still hosts 2 partitions (wide-0, small-0): first run loggerhead cluster drain 3',
   )
   expect(await refusal('drain 3')).toMatch(
-    /^topic wide has 3 replicas, and could keep only 2: .*--fewer-replicas$/,
+    /^topic wide has 3 replicas, but could keep only 2: .*--fewer-replicas$/,
   )
   expect((await cli('cluster drain 3 --fewer-replicas', 'y\n')).lines).toEqual(['2 partitions moved.'])
   await expect
@@ -158,7 +158,10 @@ test('remove ends if somebody cancels it', { tags: 'system' }, async () => {
   const removing = cli('cluster remove 3 --yes')
   await expect.poll(() => json('cluster reassign list'), { timeout: 10_000 }).toHaveLength(1)
   await cli('cluster drain --cancel 3')
-  expect(await removing).toMatchObject({ code: 1, notes: ['somebody has cancelled the removal of broker 3'] })
+  expect(await removing).toMatchObject({
+    code: 1,
+    notes: ['the removal of broker 3 was cancelled by another client'],
+  })
 })
 
 test('a drained broker gets no partitions until that is cancelled', { tags: 'system' }, async () => {
@@ -183,7 +186,7 @@ test('drain fails if a move is cancelled, or the broker gets a new topic', { tag
   await cli('topic create late -p 1 -r 3')
   await cli('cluster reassign cancel orders')
   const { code, lines, notes } = await draining
-  expect([code, lines, notes.at(-1)]).toEqual([1, [], expect.stringMatching(/^late-0, orders-0: not where/)])
+  expect([code, lines, notes.at(-1)]).toEqual([1, [], expect.stringMatching(/^late-0, orders-0: placement differs/)])
 })
 
 test('a command that cannot be carried out says what to do, and changes nothing', async () => {
@@ -198,8 +201,8 @@ test('a command that cannot be carried out says what to do, and changes nothing'
   expect(await said('reassign start orders --to 7 --dry')).toMatch(/^0: orders +0 +1 +7$/)
   expect(await said('reassign cancel')).toMatch(/^2: .*either topics or --all/)
   expect((await cli('cluster reassign cancel orders')).lines).toEqual(['None of these partitions is moving.'])
-  expect(await said('elect -p 0')).toBe('2: --partitions needs the name of a topic')
-  expect(await said('drain 1')).toMatch(/^1: no other broker is running/)
+  expect(await said('elect -p 0')).toBe('2: --partitions requires a topic name')
+  expect(await said('drain 1')).toMatch(/^1: no other running broker/)
   expect(await said('drain 7')).toMatch(/^1: there is no broker 7/)
   expect(await said('unregister 7 --yes')).toMatch(/^1: .*BROKER_ID_NOT_REGISTERED/)
   const file = `${await temporaryFolder()}/plan.json`

@@ -28,7 +28,7 @@ interface EndOptions extends ClusterFlags {
 }
 
 const examples = `
-To let Loggerhead choose the brokers, use loggerhead cluster balance. With --replicas, it
+To let Loggerhead choose the brokers, use loggerhead cluster balance. Its --replicas option
 changes the replication factor.
 
 Examples:
@@ -38,36 +38,36 @@ Examples:
   loggerhead cluster reassign wait
   loggerhead cluster reassign cancel orders`
 
-const keepThrottle = ['--keep-throttle', 'do not remove the throttle when nothing moves any more'] as const
+const keepThrottle = ['--keep-throttle', 'keep the throttle after all moves have finished'] as const
 
 export function registerReassign(cluster: Command, terminal: Terminal): void {
   const reassign = cluster
     .command('reassign')
-    .description('move partitions to the brokers that you name')
+    .description('move partitions to specific brokers')
     .addHelpText('after', examples)
   const starting = reassign
     .command('start')
-    .description('begin to move partitions; the number of brokers is the new replication factor')
-    .argument('[topics...]', 'topics, with --to')
-    .option('--to <ids>', 'the brokers, separated by commas; the first is the preferred leader')
-    .option('--file <path>', 'a plan in the JSON format of Apache Kafka, in place of topics')
-    .option('--throttle <bytes>', 'fill new replicas with at most this number of bytes per second')
+    .description('start a reassignment; the number of brokers becomes the replication factor')
+    .argument('[topics...]', 'topics to move; requires --to')
+    .option('--to <ids>', 'target brokers, separated by commas; the first is the preferred leader')
+    .option('--file <path>', "a reassignment plan in Apache Kafka's JSON format, instead of topics")
+    .option('--throttle <bytes>', 'limit replication to the new replicas to this many bytes per second')
     .option('--dry', 'show what would move without moving it')
   clusterAction(terminal, withPartitionsOption(starting), start)
-  clusterAction(terminal, reassign.command('list').description('list the partitions that are moving'), list)
+  clusterAction(terminal, reassign.command('list').description('list reassignments in progress'), list)
   clusterAction(
     terminal,
     reassign
       .command('wait')
-      .description('wait until no partition is moving, and remove the throttle')
+      .description('wait for all reassignments to finish, and remove the throttle')
       .option(...keepThrottle),
     wait,
   )
   const cancelling = reassign
     .command('cancel')
-    .description('leave moving partitions on the brokers that they had')
+    .description('cancel reassignments, leaving partitions on their original brokers')
     .argument('[topics...]', 'topics')
-    .option('--all', 'cancel the moves of all topics')
+    .option('--all', 'cancel the reassignments of all topics')
     .option(...keepThrottle)
   clusterAction(terminal, withPartitionsOption(cancelling), cancel)
 }
@@ -94,7 +94,7 @@ async function start(run: ClusterRun<StartOptions>, topics: readonly string[]): 
   const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
   await printPartitionOutcomes(run, sortPartitions(await reassignPartitions(client, wanted)), 'moving')
   if (rate !== undefined)
-    terminal.note('the throttle stays until loggerhead cluster reassign wait removes it')
+    terminal.note('the throttle remains until loggerhead cluster reassign wait removes it')
 }
 
 async function movesFrom(
@@ -109,7 +109,7 @@ async function movesFrom(
     return chosen.map(({ topic, partition, replicas: from }) => ({ topic, partition, from, to: brokers }))
   }
   if (file === undefined || to !== undefined || partitions !== undefined || topics.length > 0)
-    throw new UsageError('cluster reassign start needs either topics and --to, or only --file')
+    throw new UsageError('cluster reassign start requires either topics and --to, or only --file')
   const plan = await readPlanFile(file)
   const names = plan.map(({ topic }) => topic)
   const present = new Map(
@@ -144,7 +144,7 @@ async function cancel(
 ): Promise<void> {
   const { client, options } = run
   if (topics.length > 0 === Boolean(options.all))
-    throw new UsageError('cluster reassign cancel needs either topics or --all')
+    throw new UsageError('cluster reassign cancel requires either topics or --all')
   const chosen = new Set((await requirePartitions(client, topics, options)).map(topicPartitionKey))
   const moving = (await listReassignments(client)).filter(one => chosen.has(topicPartitionKey(one)))
   const undone = moving.map(({ topic, partition }) => ({ topic, partition, nodes: null }))
@@ -156,5 +156,5 @@ async function cancel(
 }
 
 async function endThrottle({ client, terminal, options }: ClusterRun<EndOptions>): Promise<void> {
-  if (!options.keepThrottle && (await removeThrottle(client))) terminal.note('the throttle is removed')
+  if (!options.keepThrottle && (await removeThrottle(client))) terminal.note('the throttle was removed')
 }

@@ -40,7 +40,9 @@ export async function recoverFolder(run: CommandRun<FolderOptions>, data: string
   const [lock] = await lockFolders(disk, [root], 'loggerhead cluster recover')
   try {
     if (await isLiveCopy(disk, root, identity))
-      throw new InputError(`${root} was copied while its broker ran: run loggerhead repair ${root} first`)
+      throw new InputError(
+        `${root} was copied while its broker was running: run loggerhead repair ${root} first`,
+      )
     const folder = { disk, clock, root, identity }
     if (run.options.follow === undefined) await continueAlone(run, folder, random)
     else await follow(run, folder, run.options.follow)
@@ -58,7 +60,7 @@ async function findMetadataRoot(disk: Disk, data: string): Promise<string> {
 async function continueAlone(run: CommandRun<FolderOptions>, folder: OfflineDirectory, random: Random) {
   const { nodeId } = folder.identity
   const isAlone = ({ voters }: QuorumState) => voters.length === 1 && voters[0] === nodeId
-  const question = `Let broker ${nodeId} continue the cluster alone?`
+  const question = `Recover the cluster from broker ${nodeId} alone?`
   const decide = async (state: QuorumState) =>
     !run.options.dry && !isAlone(state) && (await isConfirmed(run, linesOf(nodeId, state), question))
   const { point, ...state } = (await recoverQuorum(folder, decide, random)) ?? refuse(folder)
@@ -66,7 +68,7 @@ async function continueAlone(run: CommandRun<FolderOptions>, folder: OfflineDire
   const recoveryPoint = point && formatRecoveryPoint(point)
   await printResult(run, { nodeId, ...state, recovered: point !== undefined, recoveryPoint }, () => {
     if (recoveryPoint) return nextSteps(nodeId, recoveryPoint)
-    return isAlone(state) ? [`Broker ${nodeId} needs no others.`] : linesOf(nodeId, state)
+    return isAlone(state) ? [`Broker ${nodeId} does not depend on other brokers.`] : linesOf(nodeId, state)
   })
 }
 
@@ -74,27 +76,28 @@ async function follow(run: CommandRun<FolderOptions>, folder: OfflineDirectory, 
   const point = parseRecoveryPoint(text)
   if (!point)
     throw new InputError(
-      `--follow ${text} is not the word that loggerhead cluster recover --data has printed`,
+      `--follow ${text} is not the recovery point that loggerhead cluster recover --data printed`,
     )
   const { nodeId, clusterUuid } = folder.identity
   const notes = [
-    'If a partition has already gone on without this broker, the broker replaces its copy of it.',
+    "If a partition has already been recovered without this broker, the broker's replica of it is replaced.",
   ]
-  const question = `Let broker ${nodeId} join the recovered cluster?`
+  const question = `Add broker ${nodeId} to the recovered cluster?`
   const decide = async () => !run.options.dry && (await isConfirmed(run, notes, question))
   const { point: reached, ...state } = (await followRecovery(folder, point, decide)) ?? refuse(folder)
   const follows = reached !== undefined || clusterUuid === point.clusterUuid
   if (!follows && !run.options.dry) return
   await printResult(run, { nodeId, ...state, follows }, () =>
     follows
-      ? [`Broker ${nodeId} belongs to the recovered cluster. Start it with the same settings as before.`]
-      : [`Broker ${nodeId} can join the recovered cluster with its folder.`, ...notes],
+      ? [`Broker ${nodeId} now belongs to the recovered cluster. Start it with the same settings as before.`]
+      : [`Broker ${nodeId} can join the recovered cluster with its existing data.`, ...notes],
   )
 }
 
 function refuse({ root }: OfflineDirectory): never {
   throw new InputError(
-    `${root} has no metadata: name the first folder of log.dirs, of a broker that has kept its data`,
+    `${root} contains no metadata: specify the first directory in log.dirs of a broker that still has its ` +
+      'data',
   )
 }
 
@@ -106,22 +109,24 @@ function linesOf(nodeId: number, { voters, newestTerm, endOffset }: QuorumState)
       ['METADATA', `term ${newestTerm}, offset ${endOffset}`],
     ]),
     '',
-    'Use this only if most of these voters are lost for good. Stop all other brokers first.',
-    'If several brokers are left, compare their METADATA with --dry. Continue with the one that has the highest',
-    'term, and among those the highest offset. Changes that it does not have are gone, such as new topics.',
-    'The recovered cluster refuses the old folders of all other brokers. Never start most of the lost brokers',
-    'with these folders: they would serve the old data under the same cluster id.',
+    'Use this only if a majority of these voters is permanently lost. Stop all other brokers first.',
+    'If several brokers remain, compare their METADATA with --dry. Choose the one with the highest',
+    'term, and then the highest offset. Changes that it does not have, such as new topics, are lost.',
+    'The recovered cluster rejects the old data of all other brokers. Never start a majority of the lost ' +
+      'brokers',
+    'with their old directories: they would serve the old data under the same cluster id.',
   ]
 }
 
 function nextSteps(nodeId: number, recoveryPoint: string): string[] {
   return [
-    `Broker ${nodeId} can continue the cluster alone. Next:`,
+    `Broker ${nodeId} can now run the cluster alone. Next:`,
     `1. Start broker ${nodeId} with the same settings as before.`,
-    '2. Run loggerhead cluster recover, so that partitions can go on that have lost a majority too.',
-    '3. Start the lost brokers with empty folders, one after another. They fetch everything again.',
+    '2. Run loggerhead cluster recover to recover the partitions that have also lost a majority.',
+    '3. Start the lost brokers one at a time, with empty data directories. They replicate all data again.',
     '',
-    'If another broker has survived, it can keep its records. Run this on its folder, and start it before step 2:',
+    'If another broker survived, it can keep its records. Run this on its data directory, and start it ' +
+      'before step 2:',
     `loggerhead cluster recover --data DIR --follow ${recoveryPoint}`,
   ]
 }

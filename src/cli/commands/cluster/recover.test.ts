@@ -36,7 +36,7 @@ test('cluster recover lets partitions go on that have lost a majority, if the us
 
   const refused = await cli('cluster recover', 'no\n')
   expect(refused).toMatchObject({ code: 1, lines: [] })
-  expect(refused.notes.join('\n')).toMatch(/TOPIC +PARTITION +LEFT ON +LOST WITH\norders +\d +[12] +3\n/)
+  expect(refused.notes.join('\n')).toMatch(/TOPIC +PARTITION +REMAINING ON +LOST ON\norders +\d +[12] +3\n/)
   expect(await leaderless()).toHaveLength(2)
 
   const { code, lines } = await cli('cluster recover --json', 'y\n')
@@ -80,7 +80,7 @@ test('cluster health names the command that goes on after two replicas were repa
   const again = await start({ dataDir })
   const { code, notes } = await again.cli('cluster health')
   expect(code).toBe(1)
-  expect(notes.join('\n')).toMatch(/orders-0.*Nothing is deleted.*\n.*: loggerhead cluster recover$/)
+  expect(notes.join('\n')).toMatch(/orders-0.*No data is deleted.*\n.*: loggerhead cluster recover$/)
   expect((await again.cli('cluster recover --yes')).code).toBe(0)
   expect((await again.cli('cluster health -e --timeout 20')).code).toBe(0)
   await again.cluster.kill(3)
@@ -115,7 +115,9 @@ test('cluster health and recover --yes name the partitions that need --empty', {
   await cluster.kill(cluster.leaderOf('one', 0)!)
   const stuck = async () => JSON.parse((await cli('cluster health --json')).lines[0]!).withoutMajority
   await expect.poll(stuck, { timeout: 20_000 }).toHaveLength(3)
-  expect.soft((await cli('cluster health')).notes.at(-1)).toMatch(/^There may be no copy of one-0\..*--empty/)
+  expect
+    .soft((await cli('cluster health')).notes.at(-1))
+    .toMatch(/^There may be no replica left of one-0\..*--empty/)
 
   const { code, lines, notes } = await cli('cluster recover --yes')
   expect(code).toBe(1)
@@ -123,7 +125,7 @@ test('cluster health and recover --yes name the partitions that need --empty', {
   expect(lines.at(-1)).toBe('  loggerhead cluster balance --replicas 2 --topic two')
   expect
     .soft(notes)
-    .toEqual(['one-0 is skipped: none of its brokers can be reached', expect.stringContaining('add --empty')])
+    .toEqual(['skipped one-0: none of its brokers is reachable', expect.stringContaining('add --empty')])
   // `balance --replicas 1` would take replicas away from all other topics.
   expect((await cli('cluster recover --empty --yes')).lines).toEqual([expect.stringMatching(/^1 partition/)])
 })
@@ -133,7 +135,7 @@ test('cluster health says what to do without a controller', { tags: 'system' }, 
   for (const id of [2, 3]) await cluster.kill(id)
   await expect
     .poll(async () => (await cli('cluster health')).notes.join('\n'), { timeout: 10_000 })
-    .toMatch(/no controller.*Start the brokers.*"A lost majority" in docs\/guides\/operations.md/s)
+    .toMatch(/no controller.*Start the stopped brokers.*"A lost majority" in docs\/guides\/operations.md/s)
 })
 
 test('cluster recover --data lets one broker continue a cluster whose others are lost', {
@@ -152,7 +154,7 @@ test('cluster recover --data lets one broker continue a cluster whose others are
   expect(shown).toMatchObject({ nodeId: 1, voters: [1, 2, 3], recovered: false })
   const refused = await recover('--json', '\n')
   expect(refused).toMatchObject({ code: 1, lines: [] })
-  expect(refused.notes.join('\n')).toContain('refuses the old folders')
+  expect(refused.notes.join('\n')).toContain('rejects the old data')
   const { code, lines } = await recover('--json', 'y\n')
   expect({ code, result: JSON.parse(lines[0]!) }).toEqual({
     code: 0,
@@ -200,7 +202,7 @@ test('cluster recover --data refuses the folder of a broker that has never joine
   await expect.poll(() => existsSync(`${dataDir}/1/loggerhead-checkpoint`), { timeout: 20_000 }).toBe(true)
   await cluster.close()
   const refused = await runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, '--dry'])
-  expect(refused).toMatchObject({ code: 1, notes: [expect.stringContaining('has no metadata')] })
+  expect(refused).toMatchObject({ code: 1, notes: [expect.stringContaining('contains no metadata')] })
 })
 
 test('a cluster goes on from the only folder that is left, even if that is a backup', {

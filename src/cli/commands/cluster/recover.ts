@@ -36,31 +36,31 @@ interface RecoverOptions extends ClusterFlags {
 }
 
 const examples = `
-Use this only if the lost brokers never come back. If one of them can be started, start it
-instead: then nothing is lost.
+Use this only if the lost brokers will never return. If you can start one of them, do that
+instead, and no data is lost.
 
 Examples:
-  loggerhead cluster recover --data /var/lib/loggerhead    first, if fewer than half of the brokers are left
+  loggerhead cluster recover --data /var/lib/loggerhead    first, if fewer than half of the brokers remain
   loggerhead cluster recover                               then, on the running cluster
-  loggerhead cluster recover --empty                       also for partitions of which no copy is left`
+  loggerhead cluster recover --empty                       include partitions with no remaining replica`
 
 export function registerRecover(cluster: Command, terminal: Terminal): void {
   withClusterFlags(
     cluster
       .command('recover')
-      .description('go on without brokers or replicas that are lost for good, although they were a majority')
-      .option('--data <dir>', 'the folder of a stopped broker, which shall continue the cluster')
-      .option('--follow <point>', 'with --data: let another survivor join the recovered cluster')
+      .description('recover after permanently losing a majority of brokers or replicas')
+      .option('--data <dir>', 'data directory of the stopped broker to recover the cluster from')
+      .option('--follow <point>', 'with --data: add another surviving broker to the recovered cluster')
       .addOption(asRootOption())
-      .option('--empty', 'let partitions of which no copy is left begin again, without records')
+      .option('--empty', 'reinitialize partitions that have no remaining replica, without their records')
       .option('--dry', 'show what would change without changing it')
-      .option('--yes', 'do not ask'),
+      .option('--yes', 'skip the confirmation prompt'),
   )
     .addHelpText('after', examples)
     .action(async (options: RecoverOptions) => {
       const { data, follow } = options
       if (follow !== undefined && data === undefined)
-        throw new UsageError('--follow needs --data with the folder of a stopped broker')
+        throw new UsageError('--follow requires --data with the data directory of a stopped broker')
       if (data === undefined)
         return withClient({ terminal, options }, client => recover({ client, terminal, options }))
       const { recoverFolder } = await import('./recover-folder.ts')
@@ -81,7 +81,9 @@ interface StuckPartition extends TopicPartition {
 }
 
 const NO_COPY =
-  'A partition of which no copy is left cannot go on. Start one of its brokers, or cut a damaged copy with loggerhead repair. Otherwise, add --empty, which Apache Kafka ignores: it then begins again without records.'
+  'Cannot recover a partition that has no remaining replica. Start one of its brokers, or truncate a ' +
+  'corrupt replica with loggerhead repair. Otherwise, add --empty (which Apache Kafka ignores) to ' +
+  'reinitialize it without records.'
 
 async function recover(run: ClusterRun<RecoverOptions>): Promise<void> {
   const { client, terminal, options } = run
@@ -102,7 +104,7 @@ async function recover(run: ClusterRun<RecoverOptions>): Promise<void> {
     await print([], [])
     return terminal.exit(1)
   }
-  const question = `Let ${partitionsText(recoverable.length)} go on without the lost replicas?`
+  const question = `Recover ${partitionsText(recoverable.length)} without the lost replicas?`
   if (!(await isConfirmed(run, notes, question))) return
   const results = await electLeaders(client, ElectionType.UNCLEAN, recoverable, { allowEmpty: options.empty })
   const failures = results.filter(({ error }) => error && error.error !== 'ELECTION_NOT_NEEDED')
@@ -110,12 +112,13 @@ async function recover(run: ClusterRun<RecoverOptions>): Promise<void> {
     terminal.note(`${topic}-${partition} has no leader: ${kafkaText(error!)}`)
   const skipped = options.empty ? [] : stuck.filter(({ isReached }) => !isReached)
   for (const { topic, partition } of skipped)
-    terminal.note(`${topic}-${partition} is skipped: none of its brokers can be reached`)
+    terminal.note(`skipped ${topic}-${partition}: none of its brokers is reachable`)
   if (skipped.length > 0 || failures.some(({ error }) => error!.error === 'ELIGIBLE_LEADERS_NOT_AVAILABLE'))
     terminal.note(NO_COPY)
   const recovered = results.filter(one => !failures.includes(one))
   const lines = [
-    `${partitionsText(recovered.length)} can be read and written again. Brokers that are running get their replicas back.`,
+    `${partitionsText(recovered.length)} can be read and written again. Replicas are being restored on the ` +
+      'running brokers.',
     ...balanceLines(recoverable),
   ]
   await print(recovered, recovered.length > 0 ? lines : [])
@@ -138,7 +141,7 @@ function balanceLines(recovered: readonly StuckPartition[]): string[] {
       `  loggerhead cluster balance --replicas ${count} --topic ${topics.join(' --topic ')}`,
   )
   return commands.length > 0
-    ? ['If others were left out, run this when there are enough brokers again:', ...commands]
+    ? ['If other replicas were dropped, run this once there are enough brokers again:', ...commands]
     : []
 }
 
@@ -147,7 +150,9 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
   const topics = await client.refresh(null)
   if (client.view.controllerId < 0)
     throw new InputError(
-      'the cluster has no controller, because too few brokers with a whole copy of the metadata are running: start more of them. If they are lost for good, or all of them run, stop the others, and run loggerhead cluster recover --data DIR with the folder of one of them',
+      'the cluster has no controller, because too few brokers with intact metadata are running: start more ' +
+        'of them. If they are permanently lost, or all are already running, stop the remaining brokers and ' +
+        'run loggerhead cluster recover --data DIR on the data directory of one of them',
     )
   const nodes = await probeNodes(client, topics)
   const reached = new Set(nodes.flatMap(({ nodeId, isReached }) => (isReached ? [nodeId] : [])))
@@ -172,7 +177,7 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
 function linesOf(stuck: readonly StuckPartition[], { empty }: RecoverOptions): string[] {
   return [
     ...tableLines(
-      ['TOPIC', 'PARTITION', 'LEFT ON', 'LOST WITH'],
+      ['TOPIC', 'PARTITION', 'REMAINING ON', 'LOST ON'],
       stuck.map(({ topic, partition, left, lost }) => [
         topic,
         partition,
@@ -181,10 +186,11 @@ function linesOf(stuck: readonly StuckPartition[], { empty }: RecoverOptions): s
       ]),
     ),
     '',
-    'Each partition goes on from the best copy on a running broker, even if that copy is old or was cut.',
-    'Records that it lacks are gone after that, even if producers got an answer.',
-    'If a lost broker comes back later, it sets its copies of these partitions aside, as NAME-stray.',
-    ...(empty ? ['A partition of which no running broker has a copy loses all its records.'] : []),
+    'Each partition is recovered from the best replica on a running broker, even if it is stale or was ' +
+      'truncated.',
+    'Records that this replica does not have will be lost, even if they were acknowledged.',
+    'If a lost broker returns later, it sets its replicas of these partitions aside as NAME-stray.',
+    ...(empty ? ['A partition with no replica on a running broker loses all its records.'] : []),
     ...(!empty && stuck.some(({ isReached }) => !isReached) ? [NO_COPY] : []),
   ]
 }

@@ -37,15 +37,15 @@ interface DrainOptions extends BalancePlanOptions {
 const LOOK_EVERY_MS = 1_000
 
 const examples = `
-To remove broker 4, whether it runs or not:
+To remove broker 4, whether or not it is running:
   loggerhead cluster remove 4
 
-The same in steps:
+Or step by step:
   loggerhead cluster drain 4
   (stop the broker)
   loggerhead cluster unregister 4
 
-To let a broker with this id join again:
+To allow a broker with this id to rejoin:
   loggerhead cluster remove --cancel 4`
 
 export function registerRemoval(cluster: Command, terminal: Terminal): void {
@@ -53,10 +53,10 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('remove')
-      .description('move all partitions away from brokers, and keep these brokers out of the cluster')
-      .argument('<ids>', 'the ids of the brokers, separated by commas')
-      .option('--cancel', 'let these brokers join again')
-      .option('--yes', 'do not ask')
+      .description('move all partitions off brokers, and remove those brokers from the cluster')
+      .argument('<ids>', 'broker ids, separated by commas')
+      .option('--cancel', 'allow these brokers to rejoin')
+      .option('--yes', 'skip the confirmation prompt')
       .addHelpText('after', examples),
     removeBrokers,
   )
@@ -64,12 +64,12 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('drain')
-      .description('move all partitions away from brokers, so that they can be removed')
-      .argument('<ids>', 'the ids of the brokers, separated by commas')
-      .option('--fewer-replicas', 'let partitions have fewer replicas if too few brokers are left')
-      .option('--cancel', 'let these brokers have partitions again')
+      .description('move all partitions off brokers so that they can be removed')
+      .argument('<ids>', 'broker ids, separated by commas')
+      .option('--fewer-replicas', 'reduce the replication factor if too few brokers remain')
+      .option('--cancel', 'allow these brokers to host partitions again')
       .option('--dry', 'show what would move without moving it')
-      .option('--yes', 'do not ask')
+      .option('--yes', 'skip the confirmation prompt')
       .addHelpText('after', examples),
     drain,
     PLANNER_CLIENT_ID,
@@ -78,9 +78,9 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('unregister')
-      .description('let the cluster forget a broker that is drained and stopped')
-      .argument('<id>', 'the id of the broker')
-      .option('--yes', 'do not ask')
+      .description('unregister a broker that has been drained and stopped')
+      .argument('<id>', 'the broker id')
+      .option('--yes', 'skip the confirmation prompt')
       .addHelpText('after', examples),
     unregister,
   )
@@ -96,7 +96,9 @@ export async function removeBrokers(
   if (options.cancel) return cancel(run, ids)
   const drained = await readDrained(client)
   if (!drained)
-    throw new InputError(`this cluster cannot remove brokers by itself: use loggerhead cluster drain ${ids}`)
+    throw new InputError(
+      `this cluster does not support automatic broker removal: use loggerhead cluster drain ${ids}`,
+    )
   const held = await requireRoom(client, ids)
   const notes = [`${partitionsText(held)} will be copied to other brokers.`]
   if (!(await isConfirmed(run, notes, `Remove broker ${ids.join(' and ')}?`))) return
@@ -117,7 +119,8 @@ export async function removeBrokers(
   await printOutcomes(run, outcomes, { kind: 'broker', done: 'OK' })
   if (!options.json && outcomes.some(({ error }) => !error))
     terminal.note(
-      `Stop a removed broker if it still runs. Its id stays out of the cluster until you run loggerhead cluster remove --cancel ${ids}`,
+      'Stop any removed broker that is still running. Its id cannot rejoin until you run loggerhead ' +
+        `cluster remove --cancel ${ids}`,
     )
 }
 
@@ -127,7 +130,8 @@ async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise
   const large = findTooLarge(partitions, brokers.length)
   if (large)
     throw new InputError(
-      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
+      `topic ${large.topic} has ${large.replicas.length} replicas, but could keep only ${brokers.length}: ` +
+        `add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
     )
   return partitions.filter(({ replicas }) => replicas.some(id => ids.includes(id))).length
 }
@@ -152,7 +156,8 @@ async function whenEmpty({ client, terminal }: ClusterRun, ids: readonly number[
       const isKept = (id: number) => !drained.includes(id) && left.some(one => one.replicas.includes(id))
       const kept = ids.find(id => wereDrained.includes(id) && isKept(id))
       wereDrained = drained
-      if (kept !== undefined) throw new InputError(`somebody has cancelled the removal of broker ${kept}`)
+      if (kept !== undefined)
+        throw new InputError(`the removal of broker ${kept} was cancelled by another client`)
       const done = Math.max(0, total - left.length)
       progress.show(() => ({ name: 'moving', done, total, amountText: partitionsText }))
       await pause(client.clock, LOOK_EVERY_MS)
@@ -165,7 +170,8 @@ async function whenEmpty({ client, terminal }: ClusterRun, ids: readonly number[
   if (left.length === 0) return true
   if (!isStopped) warnBlocked(terminal, left)
   terminal.note(
-    `${partitionsText(left.length)} left. The cluster goes on moving them, and the same command ends the removal. To keep the broker: loggerhead cluster drain --cancel ${ids}`,
+    `${partitionsText(left.length)} left. The cluster keeps moving them; run the same command to complete ` +
+      `the removal. To keep the broker: loggerhead cluster drain --cancel ${ids}`,
   )
   return false
 }
@@ -200,7 +206,8 @@ async function whenVoteless(client: KafkaClient, ids: readonly number[]): Promis
     if (left.length === 0) return
     if (!(await pauses.next()))
       throw new InputError(
-        `broker ${left.join(' and ')} is unregistered, but still votes on the metadata or the key-value store: do not stop it, and see loggerhead cluster health`,
+        `broker ${left.join(' and ')} is unregistered, but is still a voter for the metadata or the ` +
+          'key-value store: do not stop it, and see loggerhead cluster health',
       )
   }
 }
@@ -213,7 +220,8 @@ async function drain(run: ClusterRun<DrainOptions>, list: string): Promise<void>
   const large = findTooLarge(partitions, brokers.length)
   if (large && !options.fewerReplicas)
     throw new InputError(
-      `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
+      `topic ${large.topic} has ${large.replicas.length} replicas, but could keep only ${brokers.length}: ` +
+        'add a broker first, or accept that with --fewer-replicas',
     )
   const moves = planAtOnce(partitions, { brokers, onlyRepairs: true })
   const isDone = await followPlan(run, { partitions, moves, drained: ids })
@@ -246,10 +254,11 @@ async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drai
   const lost = others.find(({ nodeId, isReached }) => !isReached && used.has(nodeId))
   if (lost)
     throw new InputError(
-      `broker ${lost.nodeId} cannot be reached: start it again, or ${verb} it too with loggerhead cluster ${verb} ${ids},${lost.nodeId}`,
+      `broker ${lost.nodeId} is unreachable: restart it, or ${verb} it too with loggerhead cluster ${verb} ` +
+        `${ids},${lost.nodeId}`,
     )
   const reached = others.filter(({ isReached }) => isReached)
-  if (reached.length === 0) throw new InputError('no other broker is running that could take the partitions')
+  if (reached.length === 0) throw new InputError('no other running broker can take over the partitions')
   return { partitions, brokers: await locateBrokers(client, reached) }
 }
 
@@ -259,13 +268,14 @@ async function unregister(run: ClusterRun<{ yes?: boolean }>, text: string): Pro
   const held = partitionsOf(await findTopics(client)).filter(({ replicas }) => replicas.includes(id))
   if (held.length > 0)
     throw new InputError(
-      `broker ${id} still has ${partitionsText(held.length)} (${namesText(held.map(partitionName))}): first run loggerhead cluster drain ${id}`,
+      `broker ${id} still hosts ${partitionsText(held.length)} (${namesText(held.map(partitionName))}): ` +
+        `first run loggerhead cluster drain ${id}`,
     )
   if (client.view.brokers.has(id))
     throw new InputError(
       `broker ${id} is running: stop it, and wait until loggerhead cluster info shows it as unreachable`,
     )
-  const notes = [`Broker ${id} has no partitions. Delete its folder before you use its id again.`]
+  const notes = [`Broker ${id} has no partitions. Delete its data directory before you reuse its id.`]
   if (!(await isConfirmed(run, notes, `Unregister broker ${id}?`))) return
   const error = await unregisterNode(client, id)
   await printOutcomes(run, [{ name: id, error }], { kind: 'broker', done: 'OK' })

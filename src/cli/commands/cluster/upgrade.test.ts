@@ -27,13 +27,16 @@ test('cluster upgrade says what a level brings, and raises it only when the user
   const upgrade = await startOld()
   const shown = await upgrade('--dry')
   expect(shown.lines.join('\n')).toMatch(
-    new RegExp(`has feature level ${NEWEST_LEVEL}.*${NEXT_LEVEL}  an invented feature.*no way back`, 's'),
+    new RegExp(
+      `is at feature level ${NEWEST_LEVEL}.*${NEXT_LEVEL}  an invented feature.*This cannot be undone`,
+      's',
+    ),
   )
   for (const answer of ['', '\n', 'no\n']) expect((await upgrade('--json', answer)).code).toBe(1)
   expect((await upgrade('--dry --json')).lines).toEqual([`{"level":${NEWEST_LEVEL},"newest":${NEXT_LEVEL}}`])
 
   const { code, lines, notes } = await upgrade('--json', 'y\n')
-  expect(notes.join('\n')).toContain('no way back')
+  expect(notes.join('\n')).toContain('This cannot be undone')
   expect({ code, lines }).toEqual({ code: 0, lines: [`{"level":${NEXT_LEVEL},"newest":${NEXT_LEVEL}}`] })
   expect((await upgrade('--yes')).lines).toEqual([expect.stringContaining('the newest')])
 })

@@ -17,8 +17,8 @@ export function registerUpgrade(cluster: Command, terminal: Terminal): void {
     terminal,
     cluster
       .command('upgrade')
-      .description('use what a newer version of Loggerhead brings, after all brokers have that version')
-      .option('--yes', 'do not ask')
+      .description('enable the features of a new Loggerhead version once all brokers run it')
+      .option('--yes', 'skip the confirmation prompt')
       .option('--dry', 'show what would change without changing it'),
     upgrade,
   )
@@ -29,14 +29,14 @@ async function upgrade(run: ClusterRun<UpgradeOptions>): Promise<void> {
   const { level, newest } = await readFeature(client, LEVEL_FEATURE)
   const print = (present: number, lines: string[]) =>
     printResult(run, { level: present, newest }, () => lines)
-  if (level >= newest) return print(level, [`The cluster has feature level ${level}, which is the newest.`])
+  if (level >= newest) return print(level, [`The cluster is at feature level ${level}, which is the latest.`])
   await raiseFeature(client, LEVEL_FEATURE, newest, { validateOnly: true })
-  const notes = [`The cluster has feature level ${level}. All brokers support level ${newest}:`]
+  const notes = [`The cluster is at feature level ${level}. All brokers support level ${newest}:`]
   for (let next = level + 1; next <= newest; next++)
     notes.push(`  ${next}  ${levelNotes[next] ?? 'unknown to this version of the command'}`)
-  notes.push('There is no way back: older versions of Loggerhead cannot start in this cluster after that.')
+  notes.push('This cannot be undone: older versions of Loggerhead will no longer start in this cluster.')
   if (options.dry) return print(level, notes)
   if (!(await isConfirmed(run, notes, `Raise the level to ${newest}?`))) return
   await raiseFeature(client, LEVEL_FEATURE, newest)
-  await print(newest, [`The cluster has feature level ${newest} now.`])
+  await print(newest, [`The cluster is now at feature level ${newest}.`])
 }

@@ -32,11 +32,11 @@ Examples:
 export function registerGet(config: Command, terminal: Terminal): void {
   const command = config
     .command('get')
-    .description('print the settings of a topic, a broker, a group, … that differ from the defaults')
+    .description('show the non-default settings of a topic, broker, group or other resource')
     .argument('<type>', TYPES)
-    .argument('<name>', 'its name; for a broker its id, or default for all brokers')
-    .argument('[settings...]', 'print only these settings')
-    .option('--all', 'also print the settings that have their default')
+    .argument('<name>', 'the resource name; for a broker, its id, or default for all brokers')
+    .argument('[settings...]', 'show only these settings')
+    .option('--all', 'include settings that have their default value')
     .addHelpText('after', examples)
   withClusterFlags(command).action(
     (type: string, name: string, settings: string[], options: ClusterFlags & { all?: boolean }) =>
@@ -47,9 +47,9 @@ export function registerGet(config: Command, terminal: Terminal): void {
 export function registerSet(config: Command, terminal: Terminal): void {
   const command = config
     .command('set')
-    .description('change the settings of a topic, a broker, a group, …')
+    .description('change the settings of a topic, broker, group or other resource')
     .argument('<type>', TYPES)
-    .argument('<name>', 'its name; for a broker its id, or default for all brokers')
+    .argument('<name>', 'the resource name; for a broker, its id, or default for all brokers')
     .argument('[settings...]', 'new values, each as name=value')
     .addHelpText('after', examples)
   withClusterFlags(withChangeOptions(command)).action(
@@ -117,6 +117,6 @@ function resourceFrom(type: string, name: string): AdminConfigResource {
   if (!Object.hasOwn(AdminResourceType, type)) throw new UsageError(`${type}: must be one of ${TYPES}`)
   const isAllBrokers = type === 'broker' && name === ALL_BROKERS
   if (type.startsWith('broker') && !isAllBrokers && !/^\d{1,9}$/.test(name))
-    throw new UsageError(`${type} ${name}: must be the id of a broker, or default for all brokers`)
+    throw new UsageError(`${type} ${name}: must be a broker id, or default for all brokers`)
   return { type: type as AdminResourceName, name: isAllBrokers ? '' : name }
 }

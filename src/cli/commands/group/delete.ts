@@ -27,7 +27,9 @@ export async function removeOffsets(
   const { client, options } = run
   const { type } = await requireGroup(client, group)
   if (type === 'share' && options.partitions !== undefined)
-    throw new InputError(`--partitions: ${group} is a share group, which can only forget whole topics`)
+    throw new InputError(
+      `--partitions: ${group} is a share group, whose offsets can only be deleted for whole topics`,
+    )
   const chosen = new Set(
     (await requirePartitions(client, options.topics.split(','), options)).map(topicPartitionKey),
   )

@@ -127,7 +127,7 @@ function* descriptionLines({ group, partitions, totalLag, unknown }: Description
   yield* pairLines([
     ['GROUP', group.group],
     ['STATE', group.state],
-    ...(awaited.length > 0 ? [['WAITS FOR', namesText(awaited)] as const] : []),
+    ...(awaited.length > 0 ? [['WAITING FOR', namesText(awaited)] as const] : []),
     ['TYPE', group.type],
     ['BALANCER', group.assignor],
     ['COORDINATOR', group.coordinator],

@@ -6,7 +6,7 @@ import { tableLines } from '../../output/table.ts'
 
 export async function printGroupList(run: ClusterRun): Promise<void> {
   const groups = await listGroups(run.client)
-  await printList(run, groups, 'there are no such groups', () =>
+  await printList(run, groups, 'no matching groups', () =>
     tableLines(
       ['GROUP', 'STATE', 'TYPE', 'PROTOCOL', 'COORDINATOR'],
       groups.map(({ group, state, type, protocolType, coordinator }) => [

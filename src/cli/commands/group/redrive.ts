@@ -50,7 +50,7 @@ export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: strin
     throw new InputError(`group ${group} has no dead-letter topic: ${LETTER_TOPIC} is not set`)
   if (options.to === setting.value) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
   if (options.dry) return sendLetters(run, group, setting.value)
-  const waiting = () => terminal.note(`waiting for another redrive of ${group} to end`)
+  const waiting = () => terminal.note(`waiting for another redrive of ${group} to finish`)
   const lock = await acquireGroupLock(client, `${group}.redrive.lock`, waiting)
   try {
     await sendLetters(run, group, setting.value, lock)
@@ -139,7 +139,7 @@ class Redrive {
       const obstacle = await this.#sendOne(letter)
       count[obstacle ? 'skipped' : 'sent']++
       if (!obstacle) continue
-      this.#terminal.note(`${place} is skipped: ${obstacle}`)
+      this.#terminal.note(`skipped ${place}: ${obstacle}`)
       this.#terminal.exit(1)
     }
     await this.#producer.flush()
@@ -149,9 +149,9 @@ class Redrive {
   async #sendOne(letter: GroupDeadLetter): Promise<string | undefined> {
     const { group, topics, to, dry } = this.#task
     // Anybody who may write to the dead-letter topic chooses what a letter says.
-    if (!topics.has(letter.topic)) return `${group} does not read this topic`
+    if (!topics.has(letter.topic)) return `${group} does not consume this topic`
     const record = (await this.#originals.find(letter)) ?? letter.copy
-    if (!record) return 'the record is no longer in its topic, and the letter has no copy'
+    if (!record) return 'the record is no longer in its topic, and the dead letter contains no copy'
     if (dry) return undefined
     const own = record.headers.filter(({ key }) => String(key) !== GROUP_HEADER)
     const outgoing = {
@@ -193,8 +193,10 @@ class Redrive {
       if (offsets.some(({ topic }) => topic === target)) others.push(other.group)
     }
     if (others.length === 0) return
-    const remedy = `add --force, or use --to with a topic that only ${group} reads`
-    const text = `other groups read ${target}, and would get the records again (${namesText(others)}): ${remedy}`
+    const remedy = `add --force, or use --to with a topic that only ${group} consumes`
+    const text =
+      `other groups consume ${target}, and would receive the records again ` +
+      `(${namesText(others)}): ${remedy}`
     if (!dry) throw new InputError(text)
     this.#terminal.note(text)
   }

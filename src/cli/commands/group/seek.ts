@@ -51,7 +51,7 @@ export async function seekGroup(run: ClusterRun<SeekOptions>, name: string): Pro
  */
 function placeFrom({ to, toGroup, toFile }: SeekOptions, nowMs: number): SeekTarget | undefined {
   if ([to, toGroup, toFile].filter(one => one !== undefined).length !== 1)
-    throw new UsageError('group seek needs one of --to, --to-group and --to-file')
+    throw new UsageError('group seek requires one of --to, --to-group and --to-file')
   if (to === undefined) return undefined
   const { from, until } = parseOffsetRange(to, nowMs)
   if (until) throw new UsageError(`--to ${to}: must be one offset`)
@@ -66,7 +66,7 @@ async function partitionsFrom(
 ): Promise<readonly TopicPartition[]> {
   if (topics === undefined) {
     if (committed.length > 0) return wholeTopics(client, committed)
-    throw new InputError(`group ${name} has no offsets: name the topics with --topics`)
+    throw new InputError(`group ${name} has no offsets: specify the topics with --topics`)
   }
   return requirePartitions(client, topics.split(','))
 }

@@ -65,7 +65,7 @@ test('describe shows the members of a share group, and Ctrl-C ends a member', {
 })
 
 test.each([
-  ['--reject', '--reject needs --share GROUP'],
+  ['--reject', '--reject requires --share GROUP'],
   ['--share g --release --reject', '--release and --reject cannot be combined'],
   ['--share g -g h', '--group and --share cannot be combined'],
   ['--share g --read-committed', '--read-committed and --share cannot be combined'],
@@ -175,8 +175,8 @@ test('redrive skips lost records, forged letters, double letters and those of ot
   expect(await cli('group redrive mailer')).toMatchObject({
     code: 1,
     notes: [
-      'mails-0@0 is skipped: the record is no longer in its topic, and the letter has no copy',
-      'retries-0@0 is skipped: mailer does not read this topic',
+      'skipped mails-0@0: the record is no longer in its topic, and the dead letter contains no copy',
+      'skipped retries-0@0: mailer does not consume this topic',
     ],
   })
   expect([await sentAgain(), await broker.records('retries')]).toEqual([['b'], []])
@@ -190,7 +190,7 @@ test('redrive compresses a large record, and skips one that is still too large',
   await lines('config set topic retries max.message.bytes=50000')
   expect(await cli('group redrive mailer --to retries')).toMatchObject({
     code: 1,
-    notes: ['mails-0@4 is skipped: it is larger than max.message.bytes of retries'],
+    notes: ['skipped mails-0@4: it is larger than max.message.bytes of retries'],
   })
   await lines('group redrive mailer --to retries')
   expect(await broker.records('retries')).toHaveLength(5)
@@ -210,7 +210,10 @@ test('redrive spares other groups of the topic, unless it is forced', async () =
   await reject(1)
   await lines('group seek billing --to end --topics mails')
   const { code, notes } = await cli('group redrive mailer')
-  expect([code, notes.join()]).toEqual([1, expect.stringContaining('would get the records again (billing)')])
+  expect([code, notes.join()]).toEqual([
+    1,
+    expect.stringContaining('would receive the records again (billing)'),
+  ])
   await lines('group redrive mailer --to retries')
   expect([await broker.records('retries'), await sentAgain()]).toMatchObject([[{ value: 'a' }], []])
   await lines('group seek mailer.redrive --to start')

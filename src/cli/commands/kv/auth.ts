@@ -11,10 +11,12 @@ const ROOT = 'root'
 const ROLE_MISSING = 'etcdserver: root user does not have root role'
 
 export function addAuthCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  const auth = kv.addGroup('auth', 'whether clients must log in')
-  auth.addVerb('enable', '', 'demand a login from all clients').action(withSession(terminal, enable))
-  auth.addVerb('disable', '', 'let everybody read and write').action(withSession(terminal, disable))
-  auth.addVerb('status', '', 'show whether clients must log in').action(withSession(terminal, showStatus))
+  const auth = kv.addGroup('auth', 'manage authentication')
+  auth.addVerb('enable', '', 'enable authentication').action(withSession(terminal, enable))
+  auth.addVerb('disable', '', 'disable authentication').action(withSession(terminal, disable))
+  auth
+    .addVerb('status', '', 'show whether authentication is enabled')
+    .action(withSession(terminal, showStatus))
 }
 
 function refuseArguments(args: readonly string[], verb: string): void {

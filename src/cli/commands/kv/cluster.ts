@@ -26,33 +26,33 @@ interface EndpointOptions {
 const AlarmAction = { LIST: 0, DISARM: 2 } as const
 
 export function addClusterCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  kv.addGroup('member', 'the brokers of the cluster')
-    .addVerb('list', '', 'show the brokers')
+  kv.addGroup('member', 'inspect cluster membership')
+    .addVerb('list', '', 'list the members')
     .option('--consistency <level>', 'l: linearizable; s: serializable (default: l)')
     .action(withSession(terminal, listMembers))
-  const endpoint = kv.addGroup('endpoint', 'the state of the brokers in --endpoints')
-  withClusterOption(endpoint.addVerb('health', '', 'check whether they answer')).action(
+  const endpoint = kv.addGroup('endpoint', 'inspect the brokers in --endpoints')
+  withClusterOption(endpoint.addVerb('health', '', 'check the health of each endpoint')).action(
     withSession(terminal, showHealth),
   )
-  withClusterOption(endpoint.addVerb('status', '', 'show their versions, sizes and positions')).action(
-    withSession(terminal, showStatus),
-  )
-  withClusterOption(endpoint.addVerb('hashkv', '', 'show a hash of the history of each'))
+  withClusterOption(
+    endpoint.addVerb('status', '', 'show the version, size and Raft status of each endpoint'),
+  ).action(withSession(terminal, showStatus))
+  withClusterOption(endpoint.addVerb('hashkv', '', "show a hash of each endpoint's key history"))
     .option('--rev <revision>', 'up to this revision (default: the latest)')
     .action(withSession(terminal, showHashes))
-  withClusterOption(kv.addVerb('defrag', '', 'free the unused space of etcd; Loggerhead needs none')).action(
+  withClusterOption(kv.addVerb('defrag', '', 'defragment etcd; not needed for Loggerhead')).action(
     withSession(terminal, defragment),
   )
-  kv.addVerb('move-leader', '<member id>', 'make another broker the leader of the store').action(
+  kv.addVerb('move-leader', '<member id>', 'transfer leadership of the store to another broker').action(
     withSession(terminal, moveLeader),
   )
-  const alarm = kv.addGroup('alarm', 'the alarms of etcd')
-  alarm.addVerb('list', '', 'show all alarms').action(withSession(terminal, listAlarms))
-  alarm.addVerb('disarm', '', 'end all alarms').action(withSession(terminal, disarm))
+  const alarm = kv.addGroup('alarm', 'manage alarms')
+  alarm.addVerb('list', '', 'list all alarms').action(withSession(terminal, listAlarms))
+  alarm.addVerb('disarm', '', 'disarm all alarms').action(withSession(terminal, disarm))
 }
 
 function withClusterOption(command: EtcdctlCommand): EtcdctlCommand {
-  return command.option('--cluster', 'all brokers of the cluster')
+  return command.option('--cluster', 'use all brokers in the cluster')
 }
 
 async function listMembers(
@@ -167,7 +167,7 @@ async function moveLeader(session: KvSession, args: readonly string[]): Promise<
   const [id] = args
   if (id === undefined || args.length > 1) throw badArguments('move-leader command needs 1 argument')
   if (!/^[\da-f]{1,16}$/i.test(id))
-    throw badArguments(`${goQuote(id)} is no id of a member: see loggerhead kv member list`)
+    throw badArguments(`${goQuote(id)} is not a member id: see loggerhead kv member list`)
   const targetId = BigInt(`0x${id}`)
   const endpoints = await endpointsOf(session, { cluster: await session.isDiscovered() })
   for (const endpoint of endpoints) {

@@ -7,8 +7,8 @@ import type { KvSession } from '../../kv/kv-session.ts'
 import type { Terminal } from '../../terminal.ts'
 
 export function addCompactionCommand(kv: EtcdctlCommand, terminal: Terminal): void {
-  kv.addVerb('compaction', '<revision>', 'forget the changes before a revision')
-    .option('--physical', 'wait until the old changes are removed from the disk')
+  kv.addVerb('compaction', '<revision>', 'discard the history before a revision')
+    .option('--physical', 'wait until the old revisions are removed from disk')
     .action(withSession(terminal, compact))
 }
 

@@ -21,13 +21,13 @@ import {
 import type { Terminal } from '../../terminal.ts'
 
 export function addKeyCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  withGetOptions(kv.addVerb('get', '<key> [range_end]', 'show a key, or the keys of a range')).action(
+  withGetOptions(kv.addVerb('get', '<key> [range_end]', 'get a key or a range of keys')).action(
     withSession(terminal, get),
   )
   withPutOptions(
-    kv.addVerb('put', '<key> [value]', 'write a key; the value may come from standard input'),
+    kv.addVerb('put', '<key> [value]', 'write a key; reads the value from standard input if omitted'),
   ).action(withSession(terminal, put))
-  withDelOptions(kv.addVerb('del', '<key> [range_end]', 'delete a key, or the keys of a range')).action(
+  withDelOptions(kv.addVerb('del', '<key> [range_end]', 'delete a key or a range of keys')).action(
     withSession(terminal, deleteKeys),
   )
 }

@@ -11,18 +11,16 @@ import { leaseIdOf } from '../../kv/operations.ts'
 import type { Terminal } from '../../terminal.ts'
 
 export function addLeaseCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  const lease = kv.addGroup('lease', 'leases: keys with a lease end when nobody renews it')
+  const lease = kv.addGroup('lease', 'manage leases, which delete their keys when they expire')
+  lease.addVerb('grant', '<ttl>', 'create a lease with a TTL in seconds').action(withSession(terminal, grant))
+  lease.addVerb('revoke', '<id>', 'revoke a lease and delete its keys').action(withSession(terminal, revoke))
   lease
-    .addVerb('grant', '<ttl>', 'create a lease that ends after some seconds')
-    .action(withSession(terminal, grant))
-  lease.addVerb('revoke', '<id>', 'end a lease, and delete its keys').action(withSession(terminal, revoke))
-  lease
-    .addVerb('timetolive', '<id>', 'show how long a lease still lasts')
-    .option('--keys', 'show its keys, too')
+    .addVerb('timetolive', '<id>', 'show the remaining TTL of a lease')
+    .option('--keys', 'also show the attached keys')
     .action(withSession(terminal, showTimeToLive))
-  lease.addVerb('list', '', 'show all leases').action(withSession(terminal, list))
+  lease.addVerb('list', '', 'list all leases').action(withSession(terminal, list))
   lease
-    .addVerb('keep-alive', '<id>', 'renew a lease until the command is stopped')
+    .addVerb('keep-alive', '<id>', 'keep renewing a lease until interrupted')
     .option('--once', 'renew it only once')
     .action(withSession(terminal, keepAlive))
 }

@@ -10,9 +10,9 @@ import { integerOption } from '../../kv/operations.ts'
 import type { Terminal } from '../../terminal.ts'
 
 const lockExample = `
-The program runs while the lock is held, with the variables ETCD_LOCK_KEY and ETCD_LOCK_REV. The exit code is
-that of the program. With --json, its output goes to standard error.
-Without a program, the lock is held until the command is stopped.
+The program runs while the lock is held, with the environment variables ETCD_LOCK_KEY and ETCD_LOCK_REV.
+The command exits with the program's exit code. With --json, the program's output goes to standard error.
+Without a program, the lock is held until the command is interrupted.
 
   loggerhead kv lock migration ./migrate.sh`
 
@@ -20,12 +20,16 @@ Without a program, the lock is held until the command is stopped.
 const ELECTION_TTL = 60
 
 export function addLockCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  kv.addVerb('lock', '<name> [program arguments]', 'take a lock, and run a program while it is held')
-    .option('--ttl <seconds>', 'how long the lock lasts after this process has vanished (default: 10)')
+  kv.addVerb(
+    'lock',
+    '<name> [program arguments]',
+    'acquire a lock, and optionally run a program while holding it',
+  )
+    .option('--ttl <seconds>', 'how long the lock outlives this process if it dies (default: 10)')
     .addHelpText('after', lockExample)
     .action(withSession(terminal, lock))
-  kv.addVerb('elect', '<election> [proposal]', 'become the leader, or watch who is')
-    .option('-l, --listen', 'only print each leader')
+  kv.addVerb('elect', '<election> [proposal]', 'campaign in a leader election, or observe it')
+    .option('-l, --listen', 'only observe, and print each new leader')
     .action(withSession(terminal, elect))
 }
 

@@ -50,7 +50,7 @@ const describe: Action = async (bus, path) => {
 const remove: Action = async (bus, path) => {
   await bus.read(v.unknown(), 'DELETE', path)
   const name = decodeURIComponent(path.split('/').at(-1)!)
-  return [{ name }, [`mirror ${name} is deleted`]]
+  return [{ name }, [`mirror ${name} was deleted`]]
 }
 
 const ACTIONS = { create, list, describe, remove }

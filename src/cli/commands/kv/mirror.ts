@@ -7,18 +7,18 @@ import type { Terminal } from '../../terminal.ts'
 import type { MirrorOptions, MirrorVerb } from './mirror-actions.ts'
 
 const examples = `
-Mirrors need the event bus: start the broker with --dev or with loggerhead.events.listeners.
+Mirrors require the event bus: start the broker with --dev or with loggerhead.events.listeners.
 
 Examples:
   loggerhead kv mirror create services --prefix services/ --topic instances
   loggerhead kv mirror describe services
-  loggerhead kv mirror delete services      the topic stays`
+  loggerhead kv mirror delete services      keeps the topic`
 
 export function addMirrorCommands(kv: Command, terminal: Terminal): void {
   // `kv.command` would add the options of etcdctl's commands, and their exit codes.
   const mirror = new Command('mirror')
     .copyInheritedSettings(kv)
-    .description('copy the keys with a prefix and their changes into a topic; not in etcdctl')
+    .description('mirror the keys under a prefix, and their changes, into a topic; not in etcdctl')
     .addHelpText('after', examples)
   kv.addCommand(mirror)
   const add = (command: Command, verb: MirrorVerb) =>
@@ -27,14 +27,14 @@ export function addMirrorCommands(kv: Command, terminal: Terminal): void {
       await runMirrorAction({ terminal, options: optionsOf<MirrorOptions>(command) }, verb, command.args)
     })
   const named = (name: string, description: string) =>
-    mirror.command(name).description(description).argument('<name>', 'the name of the mirror')
+    mirror.command(name).description(description).argument('<name>', 'the mirror name')
   add(
     named('create', 'start a mirror, and create its topic if necessary')
-      .requiredOption('--prefix <prefix>', 'the beginning of the keys')
+      .requiredOption('--prefix <prefix>', 'the key prefix')
       .requiredOption('--topic <topic>', 'the compacted topic'),
     'create',
   )
   add(mirror.command('list').description('list the mirrors'), 'list')
-  add(named('describe', 'show how far a mirror has come'), 'describe')
-  add(named('delete', 'stop a mirror; its topic stays'), 'remove')
+  add(named('describe', "show a mirror's progress"), 'describe')
+  add(named('delete', 'delete a mirror, and keep its topic'), 'remove')
 }

@@ -15,8 +15,8 @@ type Row = DecodedMessage<typeof RegionMessage>
 type Messages = typeof regionMessages
 
 const examples = `
-split, merge and move wait until they are done, whatever --command-timeout says.
-With --hex, the key of split is hexadecimal too.
+split, merge and move wait for completion, regardless of --command-timeout.
+With --hex, the split key is hexadecimal too.
 
 Examples:
   loggerhead kv region list
@@ -25,14 +25,14 @@ Examples:
   loggerhead kv region merge 0 1`
 
 export function addRegionCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  const region = kv.addGroup('region', 'spread the keys over several Raft groups; not in etcdctl')
+  const region = kv.addGroup('region', 'shard the key space across several Raft groups; not in etcdctl')
   region.addHelpText('after', examples)
   const add = (name: string, usage: string, description: string, run: typeof list) =>
     region.addVerb(name, usage, description).action(withSession(terminal, run))
-  add('list', '', 'list the regions in the order of their keys', list)
-  add('split', '<key>', 'give the keys of a region from this one on to a new region', split)
-  add('merge', '<id> <id>', 'join two regions that are neighbours', merge)
-  add('move', '<id> <brokers>', 'put the replicas of a region on these brokers, such as 2,3,4', move)
+  add('list', '', 'list the regions in key order', list)
+  add('split', '<key>', 'split a region; this key becomes the first key of the new region', split)
+  add('merge', '<id> <id>', 'merge two adjacent regions', merge)
+  add('move', '<id> <brokers>', "move a region's replicas to these brokers, such as 2,3,4", move)
 }
 
 async function list(session: KvSession, args: readonly string[]): Promise<void> {
@@ -44,7 +44,8 @@ async function list(session: KvSession, args: readonly string[]): Promise<void> 
 }
 
 async function split(session: KvSession, args: readonly string[]): Promise<void> {
-  if (args.length !== 1) throw badArguments('region split needs 1 argument: the first key of the new region')
+  if (args.length !== 1)
+    throw badArguments('region split requires 1 argument: the first key of the new region')
   if (session.isHex && !/^([\da-f]{2})+$/i.test(args[0]!))
     throw badArguments('with --hex, the key must be hexadecimal, such as 6f7264')
   const key = Buffer.from(args[0]!, session.isHex ? 'hex' : 'utf8')
@@ -55,7 +56,8 @@ async function split(session: KvSession, args: readonly string[]): Promise<void>
 }
 
 async function merge(session: KvSession, args: readonly string[]): Promise<void> {
-  if (args.length !== 2) throw badArguments('region merge needs 2 arguments: the ids of two neighbours')
+  if (args.length !== 2)
+    throw badArguments('region merge requires 2 arguments: the ids of two adjacent regions')
   const [one, other] = [idOf(args[0]!, 'region'), idOf(args[1]!, 'region')]
   await change(session, async () => {
     const { id } = await call(session, 'Merge', { one, other })
@@ -65,7 +67,7 @@ async function merge(session: KvSession, args: readonly string[]): Promise<void>
 
 async function move(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length !== 2)
-    throw badArguments('region move needs 2 arguments: the id of a region, and brokers such as 2,3,4')
+    throw badArguments('region move requires 2 arguments: a region id, and brokers such as 2,3,4')
   const id = idOf(args[0]!, 'region')
   const brokerIds = args[1]!.split(',').map(text => idOf(text.trim(), 'broker'))
   await change(session, async () => {
@@ -100,16 +102,18 @@ async function call<Name extends keyof Messages>(
     )
   } catch (error) {
     if (isUnimplemented(error))
-      throw new KvFailure('this server has no regions: it is etcd, or an older version of Loggerhead')
+      throw new KvFailure(
+        'this server does not support regions: it is etcd, or an older version of Loggerhead',
+      )
     if (!(error instanceof RpcError) || error.code === KvStatus.DEADLINE_EXCEEDED) throw error
     const isUnsure = isChange && error.code === KvStatus.UNAVAILABLE
-    const advice = '; the change may still take effect, so look at loggerhead kv region list'
+    const advice = '; the change may still take effect, so check loggerhead kv region list'
     throw new KvFailure(error.message + (isUnsure ? advice : ''))
   }
 }
 
 function idOf(text: string, kind: 'region' | 'broker'): number {
-  if (!/^\d{1,10}$/.test(text)) throw badArguments(`${goQuote(text)} is no id of a ${kind}`)
+  if (!/^\d{1,10}$/.test(text)) throw badArguments(`${goQuote(text)} is not a ${kind} id`)
   return Number(text)
 }
 

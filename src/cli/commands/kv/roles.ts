@@ -17,20 +17,24 @@ interface RangeOptions {
 const kinds: ReadonlyMap<string, number> = new Map(Object.entries(PermissionKind))
 
 export function addRoleCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  const role = kv.addGroup('role', 'roles, which allow users to read and write keys')
+  const role = kv.addGroup('role', 'manage roles, which grant users access to keys')
   role.addVerb('add', '<role>', 'add a role').action(withSession(terminal, addRole))
   role.addVerb('delete', '<role>', 'delete a role').action(withSession(terminal, deleteRole))
-  role.addVerb('get', '<role>', 'show what a role allows').action(withSession(terminal, showRole))
-  role.addVerb('list', '', 'show all roles').action(withSession(terminal, listRoles))
+  role.addVerb('get', '<role>', "show a role's permissions").action(withSession(terminal, showRole))
+  role.addVerb('list', '', 'list all roles').action(withSession(terminal, listRoles))
   role
-    .addVerb('grant-permission', '<role> <read|write|readwrite> <key> [endkey]', 'allow a role to use keys')
-    .option('--prefix', 'all keys that begin with the given one')
-    .option('--from-key', 'all keys from the given one on')
+    .addVerb(
+      'grant-permission',
+      '<role> <read|write|readwrite> <key> [endkey]',
+      'grant a role access to keys',
+    )
+    .option('--prefix', 'all keys with this prefix')
+    .option('--from-key', 'all keys greater than or equal to this key')
     .action(withSession(terminal, grantPermission))
   role
-    .addVerb('revoke-permission', '<role> <key> [endkey]', 'end the permission for these keys')
-    .option('--prefix', 'all keys that begin with the given one')
-    .option('--from-key', 'all keys from the given one on')
+    .addVerb('revoke-permission', '<role> <key> [endkey]', "revoke a role's access to keys")
+    .option('--prefix', 'all keys with this prefix')
+    .option('--from-key', 'all keys greater than or equal to this key')
     .action(withSession(terminal, revokePermission))
 }
 

@@ -14,7 +14,7 @@ const SECTOR_BYTES = 512
 const CHECKSUM_BYTES = 32
 
 export function addSnapshotCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  kv.addGroup('snapshot', 'copies of the whole store')
+  kv.addGroup('snapshot', 'save snapshots of the store')
     .addVerb('save', '<file>', 'save all keys and their history to a file')
     .action(withSession(terminal, save))
 }

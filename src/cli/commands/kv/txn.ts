@@ -9,20 +9,20 @@ import type { Terminal } from '../../terminal.ts'
 import { linesOf } from '../../terminal.ts'
 
 const example = `
-Standard input has three parts. An empty line ends each of them:
+Standard input has three parts. Each ends with an empty line:
 
-  mod("key") > "0"          compares: value, version, create, mod or lease; = != < >
+  mod("key") > "0"          comparisons: value, version, create, mod or lease; = != < >
 
-  put key "new value"       operations if all compares are true: get, put, del
+  put key "new value"       operations if all comparisons succeed: get, put, del
 
-  put key "first value"     operations if one compare is false
+  put key "first value"     operations if any comparison fails
   get other
 
 `
 
 export function addTransactionCommand(kv: EtcdctlCommand, terminal: Terminal): void {
-  kv.addVerb('txn', '', 'compare and write several keys in one step')
-    .option('-i, --interactive', 'ask for each part')
+  kv.addVerb('txn', '', 'compare and write several keys atomically')
+    .option('-i, --interactive', 'prompt for each part')
     .addHelpText('after', example)
     .action(withSession(terminal, transact))
 }

@@ -13,31 +13,35 @@ type Name = readonly [name: string]
 type Grant = readonly [user: string, role: string]
 
 export function addUserCommands(kv: EtcdctlCommand, terminal: Terminal): void {
-  const user = kv.addGroup('user', 'users and their roles')
+  const user = kv.addGroup('user', 'manage users and their roles')
   // Without this change, the option would mean that the connection has no `--password`.
-  const noPassword = new Option('--no-password', 'for a user who logs in with a certificate')
+  const noPassword = new Option('--no-password', 'create a user who authenticates with a certificate')
   noPassword.negate = false
   user
-    .addVerb('add', '<name[:password]>', 'add a user; a missing password is typed, or on standard input')
+    .addVerb(
+      'add',
+      '<name[:password]>',
+      'add a user; prompts for the password, or reads it from standard input',
+    )
     .addOption(noPassword)
-    .option('--new-user-password <password>', 'the password of the user')
+    .option('--new-user-password <password>', "the user's password")
     .option('--interactive', 'has no effect')
     .action(withSession(terminal, addUser))
   user
-    .addVerb('passwd', '<name>', 'change the password of a user, which is typed, or on standard input')
+    .addVerb('passwd', '<name>', "change a user's password; prompts for it, or reads it from standard input")
     .option('--interactive', 'has no effect')
     .action(withSession(terminal, changePassword))
   user.addVerb('delete', '<name>', 'delete a user').action(withSession(terminal, deleteUser))
   user
-    .addVerb('get', '<name>', 'show the roles of a user')
-    .option('--detail', 'show what they allow, too')
+    .addVerb('get', '<name>', "show a user's roles")
+    .option('--detail', 'also show their permissions')
     .action(withSession(terminal, showUser))
-  user.addVerb('list', '', 'show all users').action(withSession(terminal, listUsers))
+  user.addVerb('list', '', 'list all users').action(withSession(terminal, listUsers))
   user
-    .addVerb('grant-role', '<user> <role>', 'give a role to a user')
+    .addVerb('grant-role', '<user> <role>', 'grant a role to a user')
     .action(withSession(terminal, grantRole))
   user
-    .addVerb('revoke-role', '<user> <role>', 'end a role of a user')
+    .addVerb('revoke-role', '<user> <role>', 'revoke a role from a user')
     .action(withSession(terminal, revokeRole))
 }
 

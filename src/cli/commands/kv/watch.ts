@@ -27,8 +27,9 @@ interface Wish {
 }
 
 const example = `
-The program after -- runs for each change. It has the variables ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
-ETCD_WATCH_KEY and ETCD_WATCH_VALUE. The key may also be in ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
+The program after -- runs for each change. It receives the environment variables ETCD_WATCH_REVISION,
+ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE. You can also set the watched range with
+ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
 
   loggerhead kv watch --prefix config/ -- ./reload.sh`
 
@@ -37,14 +38,18 @@ export function addWatchCommand(kv: EtcdctlCommand, terminal: Terminal): void {
 }
 
 function withWatchOptions(parent: EtcdctlCommand): EtcdctlCommand {
-  const command = parent.addVerb('watch', '[key] [range_end] [-- program arguments]', 'show changes of keys')
+  const command = parent.addVerb(
+    'watch',
+    '[key] [range_end] [-- program arguments]',
+    'watch keys for changes',
+  )
   command.keepsSeparator = true
   return command
     .option('-i, --interactive', 'read lines such as "watch key --prefix" from standard input')
-    .option('--prefix', 'all keys that begin with the given one')
-    .option('--rev <revision>', 'begin with the changes of this revision')
-    .option('--prev-kv', 'print the previous value, too')
-    .option('--progress-notify', 'print the revision from time to time if there are no changes')
+    .option('--prefix', 'all keys with this prefix')
+    .option('--rev <revision>', 'start at this revision')
+    .option('--prev-kv', 'also print the previous value')
+    .option('--progress-notify', 'periodically print the revision when there are no changes')
 }
 
 async function watch(session: KvSession, args: readonly string[], options: WatchOptions): Promise<void> {

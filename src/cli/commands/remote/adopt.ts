@@ -24,23 +24,29 @@ interface AdoptOptions extends ClusterFlags, Pick<ConfigOptions, 'config' | 'set
 
 const WARNING = [
   'This cluster will upload to its bucket, and delete objects there.',
-  'The cluster that it was copied from must be gone for good. If it runs again, it can no longer upload.',
+  'The original cluster must be permanently shut down. If it runs again, it will no longer be able to ' +
+    'upload.',
 ]
-const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
+const FORCE_WARNING = 'With --force, records are permanently deleted if the brokers and the bucket disagree.'
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const OLDER_SETTINGS =
-  'Change the settings of these topics as shown, and run this command again. Afterwards, choose the settings that you want.'
+  'Change the settings of these topics as shown, and run this command again. Afterwards, you can change ' +
+  'them again.'
 const FAILED =
-  'See loggerhead cluster health, and run this command again. Only partitions that are not tiered can be left out, with --force.'
+  'See loggerhead cluster health, and run this command again. Only partitions that are not tiered can be ' +
+  'skipped, with --force.'
 const DONE = [
-  'This cluster writes to its bucket now.',
-  'Topics and partitions that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME, or also --as NEW if the topic exists',
-  'A group that is in neither the copy nor the last snapshot has no offsets, and by default skips all records: place it with loggerhead group seek',
+  'This cluster now writes to its bucket.',
+  'Topics and partitions created after the copy exist only in the bucket: see loggerhead remote list, and ' +
+    'restore them with loggerhead remote restore --topic NAME, adding --as NEW if the topic exists',
+  'A group that is in neither the copy nor the last snapshot has no offsets, and by default skips all ' +
+    'records: set its offsets with loggerhead group seek',
 ]
 const REFUSED = [
-  'If an object is missing, check loggerhead.remote.url of the brokers.',
-  'Save the records that you need: loggerhead consume reads those of the brokers, and loggerhead remote dump those of the bucket.',
-  'Then give them up with: loggerhead remote adopt --force',
+  "If an object is missing, check the brokers' loggerhead.remote.url.",
+  'Save the records that you need: loggerhead consume reads those on the brokers, and loggerhead remote ' +
+    'dump those in the bucket.',
+  'Then discard them with: loggerhead remote adopt --force',
   'If the other cluster was a clone whose records you do not want, run: loggerhead remote adopt --discard',
 ]
 
@@ -48,10 +54,10 @@ export function registerAdopt(remote: Command, terminal: Terminal): void {
   clusterAction(
     terminal,
     withSettingsOptions(remote.command('adopt'))
-      .description('let a restored or copied cluster write to the bucket of its original, which is gone')
-      .option('--discard', "keep only this cluster's records, and give up those that a clone has uploaded")
-      .option('--force', 'go on even if records of the brokers or of the bucket are lost')
-      .option('--yes', 'do not ask'),
+      .description('let a restored or copied cluster take over the bucket of the original cluster')
+      .option('--discard', "keep only this cluster's records, and discard those uploaded by a clone")
+      .option('--force', 'continue even if records on the brokers or in the bucket are lost')
+      .option('--yes', 'skip the confirmation prompt'),
     adopt,
   )
 }
@@ -65,11 +71,12 @@ async function adopt(run: ClusterRun<AdoptOptions>): Promise<void> {
   const snapshot = await findSnapshot(client, options).catch(error => {
     if (!(error instanceof InputError || error instanceof KafkaError)) throw error
     terminal.note(
-      `warning: groups that are newer than the copy get no offsets, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
+      'warning: groups created after the copy get no offsets, because this command cannot read the object ' +
+        `store: ${error.message}. It reads credentials from the environment or from --config FILE`,
     )
     return undefined
   })
-  if (!(await isConfirmed(run, warning, 'Is the original gone?'))) return
+  if (!(await isConfirmed(run, warning, 'Is the original cluster permanently shut down?'))) return
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
   const progress = new ProgressLine(terminal, client.clock)

@@ -23,9 +23,9 @@ interface CheckOptions extends ObjectStoreFlags {
 
 export function registerCheck(remote: Command, terminal: Terminal): void {
   withObjectStoreFlags(
-    remote.command('check').description('check a store for damage; the exit code is 1 if there is any'),
+    remote.command('check').description('check an object store for corruption; exits with 1 if any is found'),
   )
-    .option('--quick', 'compare the names and sizes of pieces, and do not download them')
+    .option('--quick', 'compare only object names and sizes, without downloading them')
     .action((url: string | undefined, options: CheckOptions) =>
       withObjectStore({ terminal, options }, url, store => check(store, terminal, options)),
     )
@@ -54,7 +54,7 @@ async function check(store: ObjectStore, terminal: Terminal, options: CheckOptio
     progress.end()
   }
   const bad = findings.filter(({ kind }) => kind !== 'note').length
-  const verdict = bad === 0 ? 'no damage' : `${bad} ${bad === 1 ? 'object' : 'objects'} cannot be read`
+  const verdict = bad === 0 ? 'no corruption' : `${bad} ${bad === 1 ? 'object' : 'objects'} cannot be read`
   await printResult({ terminal, options }, { partitions: partitions.length, bytes: done, findings }, () => [
     ...findings.flatMap(one => [
       `${one.kind}: ${partitionName(one)}: ${one.reason}`,
@@ -75,9 +75,12 @@ function describe(stored: StoredPartition, finding: RemoteFinding, command: stri
 
 function remedyOf({ topic, partition }: StoredPartition, { kind, span }: RemoteFinding, command: string) {
   if (kind === 'note') return null
-  if (kind === 'unknown') return 'run the check with the version of Loggerhead that the brokers have'
-  const restore = 'put the object back from a copy or an older version of the bucket'
-  if (!span) return `${restore}; or give up the history of the partition: ${command} remote adopt --force`
+  if (kind === 'unknown') return 'run the check with the same Loggerhead version as the brokers'
+  const restore = 'restore the object from a copy or an older version of the bucket'
+  if (!span) return `${restore}; or discard the partition's history: ${command} remote adopt --force`
   const trim = `${command} topic trim ${topic.name} -p ${partition} -o ${span.endOffset}`
-  return `it has the offsets ${span.startOffset} to ${span.endOffset - 1}: ${restore}; or delete them and all before them: ${trim}`
+  return (
+    `it contains offsets ${span.startOffset} to ${span.endOffset - 1}: ${restore}; or delete them and all ` +
+    `earlier records: ${trim}`
+  )
 }

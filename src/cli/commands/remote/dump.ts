@@ -41,13 +41,13 @@ interface Source {
 export function registerDump(remote: Command, terminal: Terminal): void {
   const command = remote
     .command('dump')
-    .description('print the records of a topic in a store, or its manifests')
+    .description("print a topic's records or manifests from an object store")
   withPartitionsOption(withObjectStoreFlags(command))
-    .option('-o, --offset <offset>', 'where to start, and optionally where to end, as for consume', 'start')
-    .option('-f, --format <format>', 'how to print a record, as for consume')
-    .option('-n, --num <count>', 'exit after this number of records')
+    .option('-o, --offset <offset>', 'where to start, and optionally where to stop, as for consume', 'start')
+    .option('-f, --format <format>', 'output format for each record, as for consume')
+    .option('-n, --num <count>', 'exit after this many records')
     .option('--read-committed', 'omit records of aborted transactions')
-    .option('--manifest', 'print the newest manifest of each partition, as JSON')
+    .option('--manifest', 'print the latest manifest of each partition, as JSON')
     .action((url: string | undefined, options: DumpOptions) =>
       withObjectStore({ terminal, options }, url, store => dump(store, terminal, options)),
     )
@@ -72,17 +72,17 @@ async function dump(store: ObjectStore, terminal: Terminal, options: DumpOptions
 
 async function partitionsOf(store: ObjectStore, options: DumpOptions): Promise<StoredPartition[]> {
   if (options.topic.length === 0)
-    throw new UsageError('name a topic with --topic; see loggerhead remote list')
+    throw new UsageError('specify a topic with --topic; see loggerhead remote list')
   const all = await chosenPartitions(store, options)
   const ids = new Set(all.map(({ topic }) => topic.topicId))
   if (ids.size > options.topic.length)
     throw new InputError(
-      `several topics have the same name: give --topic one of the ids ${[...ids].join(', ')}`,
+      `several topics have the same name: pass one of these ids to --topic: ${[...ids].join(', ')}`,
     )
   if (options.partitions === undefined) return all
   const numbers = parseList(options.partitions, '--partitions')
   const missing = numbers.find(number => !all.some(({ partition }) => partition === number))
-  if (missing !== undefined) throw new InputError(`${store.url} has nothing of partition ${missing}`)
+  if (missing !== undefined) throw new InputError(`${store.url} contains no data for partition ${missing}`)
   return all.filter(({ partition }) => numbers.includes(partition))
 }
 

@@ -18,7 +18,7 @@ const HEADINGS = ['TOPIC', 'ID', 'PARTITION', 'START', 'END', 'PIECES', 'SIZE', 
 
 export function registerList(remote: Command, terminal: Terminal): void {
   withObjectStoreFlags(
-    remote.command('list').description('show the partitions in a store, with offsets and sizes'),
+    remote.command('list').description('list the partitions in an object store, with offsets and sizes'),
   ).action((url: string | undefined, options: ObjectStoreFlags) =>
     withObjectStore({ terminal, options }, url, async store => {
       const rows = await describePartitions(await chosenPartitions(store, options))

@@ -25,20 +25,23 @@ interface MountOptions extends ObjectStoreFlags {
 }
 
 export function registerMount(remote: Command, terminal: Terminal): void {
-  const command = remote.command('mount').description("show topics of another cluster's store, read-only")
+  const command = remote
+    .command('mount')
+    .description("mount topics from another cluster's object store, read-only")
   withObjectStoreFlags(command)
-    .option('--as <name>', 'the name of the mount (default: that of the topic)')
-    .option('--replicas <count>', "the number of replicas of each partition (default: the broker's)")
+    .option('--as <name>', 'name of the mounted topic (default: the original name)')
+    .option('--replicas <count>', "replication factor (default: the broker's)")
     .action((url: string | undefined, options: MountOptions) =>
       withObjectStore({ terminal, options }, url, async store => {
-        if (options.topic.length === 0) throw new UsageError('name the topics to mount with --topic')
+        if (options.topic.length === 0) throw new UsageError('specify the topics to mount with --topic')
         const topics = await chosenTopics(store, options)
         const twins = topics.filter(({ name }) => topics.filter(one => one.name === name).length > 1)
         if (twins[0])
           throw new InputError(
             `several topics are named ${twins[0].name}; choose one by its id, as loggerhead remote list shows it`,
           )
-        if (options.as !== undefined && topics.length > 1) throw new UsageError('--as is for one topic')
+        if (options.as !== undefined && topics.length > 1)
+          throw new UsageError('--as requires exactly one topic')
         await withClient({ terminal, options }, async client => {
           const outcomes = []
           for (const topic of topics) outcomes.push(await mount(client, store, topic, options))

@@ -42,9 +42,9 @@ export function withObjectStoreFlags(command: Command): Command {
   return withClusterFlags(withSettingsOptions(command))
     .argument(
       '[url]',
-      's3://BUCKET/PREFIX or file:///FOLDER (default: the setting loggerhead.remote.url, or ask the brokers)',
+      's3://BUCKET/PREFIX or file:///PATH (default: loggerhead.remote.url, or discovered from the brokers)',
     )
-    .option('--endpoint <url>', 'the address of the S3 API, unless it is that of Amazon')
+    .option('--endpoint <url>', 'S3 endpoint, for providers other than Amazon')
     .option('-t, --topic <name-or-id>', 'only this topic; may be repeated', collectRepeated, [])
 }
 
@@ -70,7 +70,7 @@ export async function requireObjectStoreOfCluster(client: KafkaClient): Promise<
   const address = await objectStoreOfCluster(client)
   if (address.url) return address
   throw new InputError(
-    `the cluster has no store: start it with remote.log.storage.system.enable=true and ${URL_SETTING}`,
+    `the cluster has no object store: start it with remote.log.storage.system.enable=true and ${URL_SETTING}`,
   )
 }
 
@@ -88,7 +88,7 @@ export async function withObjectStore<T>(
   if (configured) return withObjectStoreAt({ url: configured, endpoint: '' }, options, use)
   if (!(await settingsFor(options, terminal)).namesCluster)
     throw new UsageError(
-      "name the store with its URL, with the broker's settings (--config FILE), or with --brokers",
+      "specify the object store by its URL, with the broker's settings (--config FILE), or with --brokers",
     )
   return withObjectStoreAt(await withClient({ terminal, options }, requireObjectStoreOfCluster), options, use)
 }

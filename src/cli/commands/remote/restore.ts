@@ -41,30 +41,27 @@ interface RestoreOptions extends ObjectStoreFlags, RootOptions {
 const HEADINGS = { restored: 'Restored:', lost: 'Lost:', notes: 'Note:', problems: 'Not restored:' }
 
 const help = `
-The command copies the objects from the URL to the store of the running cluster, so it
-must reach both. They may be the same. After a failure, run it again: it goes on.`
+The command copies the objects from the URL to the running cluster's object store, so it needs
+access to both. They can be the same store. After a failure, run it again to resume.`
 
 export function registerRestore(remote: Command, terminal: Terminal): void {
   const command = remote
     .command('restore')
-    .description('bring the topics of a lost cluster, or deleted records, back from the store')
+    .description('restore the topics of a lost cluster, or deleted records, from an object store')
   withObjectStoreFlags(command)
-    .option('--snapshot <name>', 'the snapshot to use, if the store has several clusters')
-    .option(
-      '--replicas <count>',
-      'the number of replicas of each partition (default: as before, if possible)',
-    )
+    .option('--snapshot <name>', 'the snapshot to use, if the store contains several clusters')
+    .option('--replicas <count>', 'replication factor (default: the original, if possible)')
     .option(
       '--topic-config <name=value>',
       'a setting for all restored topics; may be repeated',
       collectRepeated,
       [],
     )
-    .option('--as <name>', 'a new name for the one topic that --topic names')
-    .option('--undelete', 'include deleted, expired and compacted records that the store still has')
-    .option('--before <time>', 'ignore what was written to the store from this time on, such as -10m')
-    .option('--skip-damaged', 'give up the records of missing or damaged objects')
-    .option('--kv-file <file>', 'save the snapshot of the key-value store here, for loggerhead kv restore')
+    .option('--as <name>', 'restore a single --topic under this name')
+    .option('--undelete', 'include deleted, expired and compacted records that are still in the store')
+    .option('--before <time>', 'ignore data written to the store at or after this time, such as -10m')
+    .option('--skip-damaged', 'skip the records in missing or corrupt objects')
+    .option('--kv-file <file>', 'save the key-value store snapshot to this file, for loggerhead kv restore')
     .addOption(asRootOption())
     .addHelpText('after', help)
     .action((url: string | undefined, options: RestoreOptions) =>
@@ -84,7 +81,7 @@ async function restore(
   terminal: Terminal,
 ): Promise<void> {
   if (options.as !== undefined && options.topic.length !== 1)
-    throw new UsageError('--as needs exactly one --topic')
+    throw new UsageError('--as requires exactly one --topic')
   const beforeMs =
     options.before === undefined ? undefined : parseTime(options.before, parts.client.clock.wall())
   if (options.before !== undefined && beforeMs === undefined)
@@ -133,11 +130,12 @@ async function saveKv(
   const found = snapshot && (await findKvParts(source, snapshot, beforeMs))
   if (!found) {
     report.lost.push(
-      'the key-value store and all that is kept in it; only loggerhead.remote.copy.secrets.enable=true copies it',
+      'the key-value store and everything in it; it is copied only with ' +
+        'loggerhead.remote.copy.secrets.enable=true',
     )
     return
   }
-  const what = `the key-value store of ${timeText(found.timeMs)}`
+  const what = `the key-value store as of ${timeText(found.timeMs)}`
   if (kvFile === undefined) {
     report.notes.push(`to get ${what}, run this command again with --kv-file FILE`)
     return
@@ -146,5 +144,5 @@ async function saveKv(
     for (const name of found.names) yield await source.get(name)
   }
   await writePrivateFile(kvFile, contents())
-  report.notes.push(`${kvFile} has ${what}; to load it, run: loggerhead kv restore ${kvFile}`)
+  report.notes.push(`${kvFile} contains ${what}; to load it, run: loggerhead kv restore ${kvFile}`)
 }

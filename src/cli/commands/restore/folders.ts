@@ -58,7 +58,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   const steps = await nextSteps(disk, plan, run)
   const summary = summaryOf(plan, targets)
   if (bytes === undefined) {
-    const lines = ['This backup is restored already. Next:', ...steps]
+    const lines = ['This backup has already been restored. Next:', ...steps]
     return printResult(run, { ...summary, restored: true, steps }, () => lines)
   }
   if (!options.dryRun && own.length > 0) await requireAccess(roots)
@@ -68,7 +68,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   const gaps = [...gapsOf(plan), ...(await findDamage(disk, clock, terminal, checked))]
   requireWhole(run, gaps)
   for (const { path, problems } of plan.backups)
-    if (problems.length > 0) terminal.note(`${path} was made with a problem: ${problems[0]}`)
+    if (problems.length > 0) terminal.note(`${path} had a problem when it was created: ${problems[0]}`)
   const result = { ...summary, bytes, gaps, restored: !options.dryRun, steps }
   if (options.dryRun)
     return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
@@ -85,9 +85,9 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   })
   if (own.length > 0 && processUserId() === 0)
     terminal.note(
-      `the files belong to root. If the broker runs as another user: chown -R USER: ${roots.join(' ')}`,
+      `the files are owned by root. If the broker runs as another user: chown -R USER: ${roots.join(' ')}`,
     )
-  const outcome = own.length > 0 ? 'The backup is restored.' : 'This broker needs no data from the backup.'
+  const outcome = own.length > 0 ? 'The backup was restored.' : 'This broker needs no data from the backup.'
   await printResult(run, result, () => [`${outcome} Next:`, ...steps])
 }
 
@@ -103,7 +103,7 @@ function findTargets(
     const length = nodes === undefined ? parseCount(workers!, '--workers') : parseCount(nodes, '--nodes')
     const firstId = nodes === undefined ? config.nodeId : 1
     const left = nodes === undefined ? undefined : backups.find(({ nodeId }) => nodeId > length)
-    if (left) throw new InputError(`${left.path} is of broker ${left.nodeId}, but --nodes is ${length}`)
+    if (left) throw new InputError(`${left.path} belongs to broker ${left.nodeId}, but --nodes is ${length}`)
     return Array.from({ length }, (_, index) => ({
       nodeId: firstId + index,
       roots: roots.map(root => `${root}/${index + 1}`),
@@ -112,17 +112,21 @@ function findTargets(
   const hasId = config.isGiven('node.id') || config.isGiven('broker.id')
   if (!hasId && backups.length > 1)
     throw new InputError(
-      `the backups are of the brokers ${namesText(backups.map(one => one.nodeId))}: say which one this is, with --config FILE or --set node.id=ID. For all brokers on this machine, add --nodes or --workers`,
+      `the backups belong to brokers ${namesText(backups.map(one => one.nodeId))}: specify which broker ` +
+        'this is with --config FILE or --set node.id=ID. To restore all brokers on this machine, add ' +
+        '--nodes or --workers',
     )
   // Hosts often share one file, and get their ids from a service's environment, which this shell lacks.
   if (!hasId && primary.hasOthers && options.config.length > 0)
     throw new InputError(
-      `${options.config.at(-1)} has no node.id, and only broker ${primary.nodeId} may get this backup: say which broker this is, with --set node.id=ID`,
+      `${options.config.at(-1)} has no node.id, and this backup can only be restored to broker ` +
+        `${primary.nodeId}: specify which broker this is with --set node.id=ID`,
     )
   const nodeId = hasId ? config.nodeId : primary.nodeId
   if (nodeId !== primary.nodeId && !primary.hasOthers)
     throw new InputError(
-      `${primary.path} is the backup of broker ${primary.nodeId}, which ran alone, but node.id is ${nodeId}: set node.id=${primary.nodeId}`,
+      `${primary.path} is the backup of broker ${primary.nodeId}, which was a single node, but node.id is ` +
+        `${nodeId}: set node.id=${primary.nodeId}`,
     )
   return [{ nodeId, roots }]
 }
@@ -134,7 +138,8 @@ async function requireAccess(roots: readonly string[]): Promise<void> {
   for (const root of roots)
     if (!(await mayFill(root)))
       throw new InputError(
-        `user id ${id} may not write to ${root}: as root, run install -d -o ${id} -m 700 ${root}`,
+        `user id ${id} has no permission to write to ${root}: as root, run install -d -o ${id} -m 700 ` +
+          `${root}`,
       )
 }
 
@@ -145,7 +150,8 @@ async function requireNoLinks(disk: Disk, { backups }: RestorePlan): Promise<voi
       const link = await findLink(`${root}/${name}`)
       if (link)
         throw new InputError(
-          `${link} is a symbolic link, which loggerhead backup never writes. If you have made it, replace it with the files that it points to`,
+          `${link} is a symbolic link, which loggerhead backup never creates. If you created it, replace ` +
+            'it with the files that it points to',
         )
     }
 }
@@ -155,17 +161,20 @@ function gapsOf({ backups, missing, unfilled }: RestorePlan): string[] {
   const gaps: string[] = []
   if (missing.length > 0)
     gaps.push(
-      `no backup has ${partitionsText(missing.length)}, which would lose all records: ${namesText(missing)}. Name the backups of the other brokers and log directories too`,
+      `no backup contains ${partitionsText(missing.length)}, which would lose all records: ` +
+        `${namesText(missing)}. Specify the backups of the other brokers and log directories too`,
     )
   if (unfilled.length > 0)
     gaps.push(
-      `${partitionsText(unfilled.length)} may lack records, because the broker was still copying them from the others: ${namesText(unfilled)}`,
+      `${partitionsText(unfilled.length)} may be missing records, because the broker was still replicating ` +
+        `them from the other brokers: ${namesText(unfilled)}`,
     )
   const byTime = backups.toSorted((a, b) => a.timeMs - b.timeMs)
   const [oldest, newest] = [byTime[0]!, byTime.at(-1)!]
   if (newest.timeMs - oldest.timeMs > ROUND_MS_MAX)
     gaps.push(
-      `${oldest.path} is ${durationText(newest.timeMs - oldest.timeMs)} older than ${newest.path}. Name backups that were made together`,
+      `${oldest.path} is ${durationText(newest.timeMs - oldest.timeMs)} older than ${newest.path}. Specify ` +
+        'backups that were created together',
     )
   return gaps
 }
@@ -184,8 +193,8 @@ async function findDamage(
     void progress.begin('checking', roots)
     for (const root of roots)
       for await (const { kind, file, position, reason } of checkDirectory(progress.disk, root)) {
-        if (kind === 'damage') found.push(`${file} is damaged at position ${position}: ${reason}`)
-        if (kind === 'missing') found.push(`${file} lacks ${reason}`)
+        if (kind === 'damage') found.push(`${file} is corrupt at position ${position}: ${reason}`)
+        if (kind === 'missing') found.push(`${file} is missing ${reason}`)
       }
   } finally {
     progress.end()
@@ -218,7 +227,7 @@ function planLines(plan: RestorePlan, targets: readonly RestoreTarget[], bytes: 
       ({ id, folders, backup }) =>
         [
           `BROKER ${id}`,
-          `${folders} ${backup ? 'gets its backup' : 'stays empty, and is filled by the cluster'}`,
+          `${folders} ${backup ? 'is restored from its backup' : 'starts empty, and is filled by the cluster'}`,
         ] as const,
     ),
     ['TO COPY', bytesText(bytes)],
@@ -241,16 +250,21 @@ async function nextSteps(
     ? [
         `Check that ${brokers(restored)} ${restored.length === 1 ? 'is' : 'are'} restored${empty.length > 0 ? `, and that ${brokers(empty)} will start empty` : ''}. Do not restore any other backup.`,
         start ?? 'Start all brokers with the same settings as before, in any order.',
-        `Wait until all replicas are back: ${command} cluster health --exit-when-healthy --timeout 3600`,
+        `Wait until all replicas have caught up: ${command} cluster health --exit-when-healthy --timeout ` +
+          '3600',
       ]
     : [start ?? 'Start the broker with the same settings as before.']
   if (!hasOthers && Number(nodes) > 1)
     steps.push(
-      `Copy the topics to the new brokers: ${command} cluster balance --replicas ${Math.min(Number(nodes), 3)}`,
+      `Replicate the topics to the new brokers: ${command} cluster balance --replicas ` +
+        `${Math.min(Number(nodes), 3)}`,
     )
   const topics = [...metadata.topics]
   if (topics.some(({ name }) => isTiered(metadata.configsOf(ConfigResourceCode.TOPIC, name))))
-    steps.push(`If the original is gone for good, take over its tiered storage: ${command} remote adopt`)
+    steps.push(
+      `If the original cluster is permanently shut down, take over its tiered storage: ${command} remote ` +
+        'adopt',
+    )
   const snapshot = `${primary.folders[0]!.root}/${SNAPSHOT_COPY}`
   if (backups.length > 1 && (await disk.exists(snapshot)))
     steps.push(`Restore the regions of the key-value store: ${command} kv restore --replace ${snapshot}`)

@@ -33,7 +33,8 @@ export function requireWhole(run: CommandRun<{ partial?: boolean }>, gaps: reado
   if (gaps.length > FINDINGS_SHOWN) run.terminal.note(`and ${gaps.length - FINDINGS_SHOWN} more`)
   if (gaps.length > 0 && !run.options.partial)
     throw new InputError(
-      'nothing was changed, because the backup is not whole: choose another one, or add --partial to restore what it has',
+      'nothing was changed, because the backup is incomplete or corrupt: choose another one, or add ' +
+        '--partial to restore what is available',
     )
 }
 

@@ -211,7 +211,7 @@ test('never writes to a topic that has or had other records, or another number o
   await expectRefusal('', 'orders still exists')
   await broker.produce('emptied', [{ value: 'a' }])
   await trimPartitions(client, [{ topic: 'emptied', partition: 0, offset: 1 }])
-  await expectRefusal('--as emptied', 'has had records that are deleted now')
+  await expectRefusal('--as emptied', 'contained records that have since been deleted')
   await cli('topic create wide -p 2')
   await expectRefusal('--as wide', 'wide has 2 partitions')
   await restore()
@@ -232,7 +232,7 @@ test('creates nothing from a damaged partition, or if a retention that nobody ch
   expect((await cli('topic list')).lines.join()).not.toContain('copy')
   expect(await restore('--as brief --topic-config retention.ms=7d')).toMatchObject({
     code: 0,
-    notes: [expect.stringContaining('soon deletes the records')],
+    notes: [expect.stringContaining('soon delete the records')],
   })
   expect((await restore('--as kept --topic-config retention.ms=-1')).notes).toEqual([])
   const file = await open(`${folder}/monday/orders-0/00000000000000000000.log`, 'r+')
@@ -341,7 +341,9 @@ test('needs only rights to its target on a broker with TLS, logins and ACLs, who
   const backup = await runCommand(['backup', `${folder}/all`, '--keep', '1', '-d', `${folder}/data`])
   expect(backup).toMatchObject({ code: 0, notes: [] })
   const line = `restore ${folder}/all --topic orders --as copy`
-  expect((await as('operator', line)).notes).toEqual([expect.stringContaining('lacks a right to the topic')])
+  expect((await as('operator', line)).notes).toEqual([
+    expect.stringContaining('lacks a permission on the topic'),
+  ])
   const rights = '--operation create,write,read,describe_configs'
   expect((await as('admin', `acl create --allow-principal User:operator --topic copy ${rights}`)).code).toBe(
     0,

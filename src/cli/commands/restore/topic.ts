@@ -96,7 +96,8 @@ export async function restoreTopic(run: Run, paths: readonly string[]): Promise<
     const isOriginal = client.view.topicIdOf(name) === topic.topicId
     throw new InputError(
       isOriginal
-        ? `${name} still exists, and a restore does not write into the original: restore a copy beside it with --as NAME`
+        ? `${name} still exists, and a restore never writes to the original topic: restore it under ` +
+            'another name with --as NAME'
         : `${error.message}, and a restore never mixes records: choose a new topic with --as NAME`,
     )
   }
@@ -108,7 +109,8 @@ function findTopic({ primary }: RestorePlan, name: string): TopicImage {
   if (topic) return topic
   const names = Array.from(primary.metadata.topics, one => one.name).filter(one => !isSystemTopic(one))
   throw new InputError(
-    `${primary.path} has no topic ${name}: if it was deleted before, name an older backup. It has ${namesText(names.sort()) || 'no topics'}`,
+    `${primary.path} contains no topic ${name}: if it was deleted earlier, specify an older backup. It ` +
+      `contains ${namesText(names.sort()) || 'no topics'}`,
   )
 }
 
@@ -141,7 +143,9 @@ async function copyTopic(
         ['TOPIC', `${topic.name}: ${recordsText(survey.records)} in ${partitionsText(sources.length)}`],
         [
           'TARGET',
-          existing ? `${name}, which has ${present} of them, and keeps its settings` : describeNew(wanted),
+          existing
+            ? `${name}, which already contains ${present} of them and keeps its settings`
+            : describeNew(wanted),
         ],
       ]),
       '',
@@ -163,7 +167,8 @@ async function copyTopic(
   )
   await resetSettings()
   await printResult(run, { ...result, ...counts, restored: true }, () => [
-    `${name} has ${recordsText(survey.records)} of the backup. Its offsets begin at 0, and no group has a position in it.`,
+    `${name} contains ${recordsText(survey.records)} from the backup. Its offsets start at 0, and no group ` +
+      'has committed offsets for it.',
   ])
 }
 
@@ -185,7 +190,7 @@ async function findTargets({ client }: Run, topic: string, sources: readonly Bac
     targets[one.partition] = { ...one, producerId: await compareTarget(client, sources[one.partition]!, one) }
   // Retention may have emptied some partitions of an interrupted copy. Then the others vouch for them.
   if (targets.some(({ end }) => end > 0) && targets.every(({ producerId }) => producerId === undefined))
-    throw new ForeignRecordsError(`${topic} has had records that are deleted now`)
+    throw new ForeignRecordsError(`${topic} contained records that have since been deleted`)
   return targets
 }
 
@@ -202,7 +207,9 @@ async function requireNoWorkers({ client }: Run, name: string): Promise<void> {
     })
     if (described?.members.some(({ subscription }) => subscription?.topics.some(isAffected)))
       throw new InputError(
-        `nothing was changed, because the workers of ${group} would run old jobs of ${name} again: stop them until the restore has ended. Those that were killed, or that use HTTP, count for up to 45 more seconds`,
+        `nothing was changed, because the workers of ${group} would run old jobs of ${name} again: stop ` +
+          'them until the restore has finished. Workers that were killed or that use HTTP remain members ' +
+          'for up to 45 more seconds',
       )
   }
 }
@@ -294,7 +301,8 @@ function warnOfRetention(
   const expiry = findExpiry(run, settings, survey)
   if (expiry)
     run.terminal.note(
-      `retention.ms of ${topic} soon deletes the records from before ${expiry}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
+      `retention.ms of ${topic} will soon delete the records from before ${expiry}. To keep them, restore ` +
+        'to a new topic with --topic-config retention.ms=-1',
     )
 }
 
@@ -323,7 +331,8 @@ async function relaxSettings({ client }: Run, wanted: AdminNewTopic, survey: Par
       // After an interruption, only the backup and the command line still know the value.
       if (source === 'topic' && wanted.configs.get(name) !== now)
         throw new InputError(
-          `${name} of ${wanted.name} must be suspended during the copy: add --topic-config ${name}=${now}, so that it also returns after an interruption`,
+          `${name} of ${wanted.name} must be suspended during the copy: add --topic-config ${name}=${now}, ` +
+            'so that it is also restored after an interruption',
         )
       relaxing.push(changeOf(name, value))
       resetting.push(changeOf(name, source === 'topic' ? now : null))
@@ -357,7 +366,7 @@ async function waitForSettings(client: KafkaClient, name: string, changes: reado
       if (!changes.every(change => known.some(one => one.name === change.name && one.value === change.value)))
         throw new KafkaError(
           'REQUEST_TIMED_OUT',
-          `broker ${nodeId} does not have the new settings of ${name}`,
+          `broker ${nodeId} has not applied the new settings of ${name}`,
         )
     }
   })

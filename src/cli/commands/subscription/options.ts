@@ -22,14 +22,14 @@ export interface SpecOptions extends Pick<SubscriptionInput, 'sink' | 'format' |
 export type RangeOptions = Partial<Record<'from' | 'to' | 'topic' | 'partition', string>>
 
 export function withSpecOptions(command: Command): Command {
-  const format = new Option('--format <format>', 'the form of a request (default: a structured CloudEvent)')
+  const format = new Option('--format <format>', 'request format (default: a structured CloudEvent)')
   const ordering = new Option(
     '--ordering <ordering>',
-    'whether an event waits for the one before it (default: none)',
+    'whether each event waits for the previous one (default: none)',
   )
   return command
     .option('-t, --topic <topic>', 'a topic to deliver; may be repeated', collectRepeated, [])
-    .requiredOption('--sink <url>', 'the URL that gets each event with a POST')
+    .requiredOption('--sink <url>', 'the URL to POST each event to')
     .option(
       '--filter <json>',
       'a condition such as {"prefix":{"type":"order."}}; may be repeated',
@@ -39,28 +39,28 @@ export function withSpecOptions(command: Command): Command {
     .option('--from <time>', 'earliest, latest, or a time such as -2h (default: latest)')
     .addOption(format.choices(['structured', 'binary', 'raw']))
     .addOption(ordering.choices(['none', 'partition']))
-    .option('--retry <pauses>', 'the pauses between attempts, or none (default: 5s,5m,30m,2h,5h,10h,10h)')
-    .option('--sink-timeout <duration>', 'the time for one attempt (default: 15s)')
-    .option('--concurrency <count>', 'the most requests at the same time (default: 16)')
-    .option('--rate <count>', 'the most requests in a second (default: no limit)')
+    .option('--retry <pauses>', 'delays between attempts, or none (default: 5s,5m,30m,2h,5h,10h,10h)')
+    .option('--sink-timeout <duration>', 'timeout for each attempt (default: 15s)')
+    .option('--concurrency <count>', 'maximum number of concurrent requests (default: 16)')
+    .option('--rate <count>', 'maximum requests per second (default: no limit)')
     .option('-H, --header <name:value>', 'a header for each request; may be repeated', collectRepeated, [])
-    .option('--dead-letter-topic <topic>', 'where the events go that fail for good (default: dlq.NAME)')
-    .option('--no-dead-letter-topic', 'drop such events')
+    .option('--dead-letter-topic <topic>', 'topic for events that fail permanently (default: dlq.NAME)')
+    .option('--no-dead-letter-topic', 'drop events that fail permanently')
 }
 
 export function withRangeOptions(command: Command): Command {
   return command
     .option('--from <place>', 'the first record: earliest, a time such as -2h, or an offset with --partition')
-    .option('--to <place>', 'the time or the offset before which it stops (default: the end)')
+    .option('--to <place>', 'the time or offset to stop before (default: the end)')
     .option('-t, --topic <topic>', 'only this topic')
     .option('-p, --partition <number>', 'only this partition')
 }
 
 export function specOf(options: SpecOptions): SubscriptionInput {
   const { topic: topics, sink, format, ordering, from, retry, concurrency, rate, deadLetterTopic } = options
-  if (topics.length === 0) throw new UsageError('name at least one topic with --topic')
+  if (topics.length === 0) throw new UsageError('specify at least one topic with --topic')
   if (rate !== undefined && !(Number(rate) > 0))
-    throw new UsageError(`--rate ${rate}: must be a number above 0`)
+    throw new UsageError(`--rate ${rate}: must be a number greater than 0`)
   return {
     topics,
     sink,
@@ -81,7 +81,7 @@ export function subscriptionRangeOf({ from, to, topic, partition }: RangeOptions
   const placeOf = (text: string | undefined, option: string) => {
     if (text === undefined) return undefined
     if (!/^\d+$/.test(text)) return timeOf(text === 'earliest' ? '1970-01-01' : text, option)
-    if (partition === undefined) throw new UsageError(`${option} ${text}: an offset needs --partition`)
+    if (partition === undefined) throw new UsageError(`${option} ${text}: an offset requires --partition`)
     return parseNonNegative(text, option)
   }
   return {

@@ -49,10 +49,10 @@ export async function removeTopics(run: ClusterRun<DeleteOptions>, names: readon
 /** Returns a warning for a topic that brokers delete only if a person confirms it. */
 function findStateWarning({ name, isInternal, partitions }: KnownTopic): string | undefined {
   if (name === SCHEMAS_TOPIC)
-    return '_schemas has all schemas of the registry: without it, no consumer can decode their records'
+    return "_schemas contains all of the registry's schemas: without it, no consumer can decode their records"
   if (!isInternal || partitions.some(({ leader, inSync }) => leader >= 0 && inSync.length > 0))
     return undefined
-  return `${name} is unavailable, and deleting it gives up all that it holds, also on brokers that return`
+  return `${name} is unavailable, and deleting it discards all its data, even on brokers that return`
 }
 
 export async function trimTopic(

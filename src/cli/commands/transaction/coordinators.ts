@@ -23,7 +23,7 @@ interface ListOptions extends ClusterFlags {
 export async function listAll(run: ClusterRun<ListOptions>): Promise<void> {
   const states = run.options.state?.split(',').map(parseState) ?? []
   const found = await listTransactions(run.client, { states })
-  await printList(run, found, 'there are no such transactions', () =>
+  await printList(run, found, 'no matching transactions', () =>
     tableLines(
       ['TRANSACTIONAL ID', 'STATE', 'PRODUCER', 'COORDINATOR'],
       found.map(one => [one.transactionalId, one.state, one.producerId, one.coordinator]),
@@ -49,7 +49,8 @@ export async function terminate(run: ClusterRun<{ yes?: boolean }>, id: string):
   const notes = [
     ...linesOf(transaction),
     '',
-    'An open transaction is aborted. If the producer still runs, it fails, and has to be started again.',
+    'Any open transaction will be aborted. If the producer is still running, it will fail and must be ' +
+      'restarted.',
   ]
   if (!(await isConfirmed(run, notes, 'Fence this producer?'))) return
   await fenceProducer(run.client, transaction)

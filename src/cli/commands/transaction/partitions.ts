@@ -41,7 +41,7 @@ export async function showHanging(
   await printProducers(run, found)
   for (const { topic, partition, startOffset } of options.json ? [] : found.producers)
     terminal.note(
-      `to end it: loggerhead transaction abort ${topic} -p ${partition} --start-offset ${startOffset}`,
+      `to abort it: loggerhead transaction abort ${topic} -p ${partition} --start-offset ${startOffset}`,
     )
   if (found.producers.length > 0) terminal.exit(1)
 }
@@ -66,7 +66,7 @@ async function printProducers(run: ClusterRun, { producers, failures }: FoundPro
       ]),
     ),
   )
-  for (const one of failures) terminal.note(`${partitionName(one)} is left out: ${kafkaText(one.error)}`)
+  for (const one of failures) terminal.note(`skipped ${partitionName(one)}: ${kafkaText(one.error)}`)
   if (failures.length > 0) terminal.exit(1)
 }
 
@@ -82,17 +82,20 @@ export async function abort(run: ClusterRun<AbortOptions>, topic: string): Promi
     const open = producers.find(one => one.startOffset === startOffset)
     if (open) return open
     throw new InputError(
-      `no open transaction begins at offset ${startOffset} of ${name}: see loggerhead transaction producers ${topic}`,
+      `no open transaction starts at offset ${startOffset} of ${name}: see loggerhead transaction ` +
+        `producers ${topic}`,
     )
   }
   const open = await findOpen()
   const owner = options.force ? undefined : (await findOwners(client, [open])).get(open)
   if (owner)
     throw new InputError(
-      `this transaction does not hang, and could still be committed in other partitions: abort all of it with loggerhead transaction terminate ${owner.transactionalId}`,
+      'this transaction is not hanging, and could still be committed in other partitions: abort all of it ' +
+        `with loggerhead transaction terminate ${owner.transactionalId}`,
     )
   const notes = [
-    `The records of producer ${open.producerId} in ${name} from offset ${startOffset} on are aborted.`,
+    `The records of producer ${open.producerId} in ${name} from offset ${startOffset} onwards will be ` +
+      'aborted.',
     'If the transaction was committed in other partitions, it stays committed there.',
   ]
   if (!(await isConfirmed(run, notes, 'Abort it?'))) return

@@ -39,15 +39,15 @@ export function registerToken(user: Command, terminal: Terminal): void {
     terminal,
     token
       .command('create')
-      .description('create a token, and print its id and its HMAC, which is its password')
-      .option('--owner <user>', 'the user whose rights the token has (default: the one who logs in)')
+      .description('create a token, and print its id and HMAC (its password)')
+      .option('--owner <user>', 'the user whose permissions the token has (default: the authenticated user)')
       .option(
         '--renewer <user>',
         'another user who may renew and expire it; may be repeated',
         collectRepeated,
         [],
       )
-      .option('--max-lifetime <duration>', "when it ends at the latest, such as 7d (default: the broker's)"),
+      .option('--max-lifetime <duration>', "maximum lifetime, such as 7d (default: the broker's)"),
     create,
   )
   clusterAction(terminal, token.command('list').description('list tokens, without their HMACs'), async run =>
@@ -57,14 +57,17 @@ export function registerToken(user: Command, terminal: Terminal): void {
     terminal,
     token
       .command('renew')
-      .description('let a token expire after a new period')
-      .argument('<id>', 'the id of the token')
-      .option('--for <duration>', 'such as 12h (default and maximum: delegation.token.expiry.time.ms)'),
+      .description("extend a token's expiry time")
+      .argument('<id>', 'the token id')
+      .option(
+        '--for <duration>',
+        'renewal period, such as 12h (default and maximum: delegation.token.expiry.time.ms)',
+      ),
     renew,
   )
   clusterAction(
     terminal,
-    token.command('expire').description('end a token at once').argument('<id>', 'the id of the token'),
+    token.command('expire').description('expire a token immediately').argument('<id>', 'the token id'),
     expire,
   )
 }
@@ -99,7 +102,7 @@ async function expire(run: ClusterRun, id: string) {
 async function requireToken(client: KafkaClient, id: string): Promise<DescribedToken> {
   const token = (await listTokens(client)).find(({ tokenId }) => tokenId === id)
   if (token) return token
-  throw new InputError(`there is no token ${id} that this user may see: see loggerhead user token list`)
+  throw new InputError(`there is no token ${id} visible to this user: see loggerhead user token list`)
 }
 
 function durationFrom(text: string | undefined, option: string): number | undefined {
@@ -114,7 +117,7 @@ function printTokens(run: CommandRun<ClusterFlags>, tokens: readonly DescribedTo
   return printList(run, values, 'there are no tokens', () => tableLines(headings, tokens.map(cellsOf)))
 }
 
-const headings = ['TOKEN', 'OWNER', 'RENEWERS', 'EXPIRES', 'ENDS AT THE LATEST']
+const headings = ['TOKEN', 'OWNER', 'RENEWERS', 'EXPIRES', 'MAX EXPIRY']
 
 function cellsOf({ tokenId, owner, renewers, expiryTimestamp, maxTimestamp }: DescribedToken) {
   return [tokenId, owner, renewers.join(', '), timeText(expiryTimestamp), timeText(maxTimestamp)]
