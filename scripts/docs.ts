@@ -16,6 +16,7 @@ import { isOwnApi } from '../src/protocol/schema.ts'
 import { AclOperation } from '../src/security/acl.ts'
 import { OPERATIONS } from '../src/services/objects/s3/operations/index.ts'
 import { apiPages } from './api-reference/pages.ts'
+import { commandsPage } from './command-reference.ts'
 import { configurationPage } from './configuration-reference/page.ts'
 import { dashboards } from './dashboards.ts'
 
@@ -24,6 +25,7 @@ export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
     ['docs/reference/apis.md', apisPage(handlers)],
     ['docs/reference/configuration.md', generated + configurationPage()],
+    ['docs/reference/commands.md', generated + commandsPage()],
     ['docs/reference/s3.md', s3Page()],
     ['docs/reference/apply.schema.json', declarationSchema()],
     ...apiPages().map(([path, text]) => [path, generated + text] as const),

@@ -128,6 +128,14 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   if (!terminal) cancelLookups()
 }
 
+/** Returns the program with all its commands, from which `npm run docs` generates their reference. */
+export async function completeProgram(): Promise<Command> {
+  const terminal = processTerminal()
+  const program = newProgram(terminal, versionLine(false))
+  await lazyVerbs(program, terminal).loadAll()
+  return program
+}
+
 function newProgram(terminal: Terminal, version: string): Command {
   return new Command('loggerhead')
     .description('A Kafka broker for people who build on Node, and a command line for any Kafka cluster.')
