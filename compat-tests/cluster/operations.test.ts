@@ -2,13 +2,13 @@
  * Carries out the procedures of docs/guides/operations.md with real processes, while a client writes: a
  * single broker becomes three, and a fourth one joins and leaves.
  *
- * The other procedures of the page have tests of their own:
+ * The other procedures of that page and of disaster-recovery.md have their own tests:
  *
- *     Move partitions yourself      moves.test.ts
+ *     Reassign partitions           moves.test.ts
  *     Replace a broker              src/cluster/membership/bootstrap.test.ts
- *     A lost disk                   src/cluster/membership/bootstrap.test.ts, src/cluster/repair/lost-directory.test.ts
- *     A lost majority               src/cli/commands/cluster/recover.test.ts, src/cluster/membership/growing.test.ts
- *     Encryption, logins and rules  securing.test.ts
+ *     Replace a failed disk         src/cluster/membership/bootstrap.test.ts, src/cluster/repair/lost-directory.test.ts
+ *     Recover from a lost majority  src/cli/commands/cluster/recover.test.ts, src/cluster/membership/growing.test.ts
+ *     Secure a running cluster      securing.test.ts
  *     Upgrading                     upgrade.test.ts, src/cluster/membership/rolling-upgrade.test.ts
  *     Racks                         src/cluster/controller/placement.test.ts, replicas.test.ts
  *     Backup and restore            src/cli/commands/cluster/recover.test.ts

@@ -59,7 +59,7 @@ export async function makeMistake(
 
 /**
  * Starts a node again, and waits until its partners have stored a position of its new run. A rollback is then
- * noticed whatever happens to them; see "What a node cannot know" in `docs/reference/failures.md`.
+ * noticed whatever happens to them; see "Rolling back to a disk snapshot" in `docs/reference/failures.md`.
  */
 async function restartAndBeSeen(nodes: ClusterNodes, node: ClusterNode, root: string): Promise<void> {
   nodes.stop([node], true, 1)

@@ -205,8 +205,8 @@ function remediesOf({
     return [
       'There is no controller. To elect one, a majority of the brokers must be running and able to reach ' +
         'each other.',
-      'Start the stopped brokers. If they are permanently lost, see "A lost majority" in ' +
-        'docs/guides/operations.md',
+      'Start the stopped brokers. If they are permanently lost, see "Recover from a lost majority" in ' +
+        'docs/guides/disaster-recovery.md',
     ]
   if (withoutMajority.length === 0) return []
   // A replica that does not vote may still have some records. Only a recovery finds that out.

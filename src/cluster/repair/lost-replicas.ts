@@ -49,7 +49,7 @@ export interface LostReplicasOptions {
 
 const RETRY_MS = 1_000
 const DIVERGED =
-  'has metadata that differs from the controller\'s. If the voters were restored from older copies, first read "Restored voters" in docs/guides/operations.md'
+  'has metadata that differs from the controller\'s. If the voters were restored from older copies, first read "Voters restored from snapshots" in docs/guides/disaster-recovery.md'
 
 export class LostReplicas implements ReplicaFilter {
   readonly #options: LostReplicasOptions

@@ -6,7 +6,7 @@
  *     the replica leads                ─► the owner of the log lets its own counters jump, and ends the note
  *
  * The owners are the partition (`offset-jump`), the controller (producer ids), the transaction coordinator
- * (producer epochs) and the key-value store (revisions). `docs/reference/backup.md` lists all numbers.
+ * (producer epochs) and the key-value store (revisions). `docs/reference/backup.md` lists the numbers.
  */
 import { clockValue, jumpFrom } from '../../base/counter-jump.ts'
 import type { PendingJump } from '../../storage/log/replica-checkpoint.ts'

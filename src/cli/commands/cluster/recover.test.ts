@@ -135,7 +135,9 @@ test('cluster health says what to do without a controller', { tags: 'system' }, 
   for (const id of [2, 3]) await cluster.kill(id)
   await expect
     .poll(async () => (await cli('cluster health')).notes.join('\n'), { timeout: 10_000 })
-    .toMatch(/no controller.*Start the stopped brokers.*"A lost majority" in docs\/guides\/operations.md/s)
+    .toMatch(
+      /no controller.*Start the stopped brokers.*"Recover from a lost majority" in docs\/guides\/disaster-recovery.md/s,
+    )
 })
 
 test('cluster recover --data lets one broker continue a cluster whose others are lost', {
