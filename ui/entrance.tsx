@@ -24,7 +24,7 @@ export async function logOut(scope: 'store' | 'all'): Promise<void> {
     if (scope === 'store') changes.value++
     else await request('POST /logout', {}).then(() => restartWith(null))
   } catch (error) {
-    toast(`The logout has failed: ${(error as Error).message}. Try again, or close this tab.`, 'bad')
+    toast(`Could not log out: ${(error as Error).message}. Try again, or close this tab.`, 'bad')
   }
 }
 
@@ -36,7 +36,7 @@ export function Login({ hasExpired }: { hasExpired: boolean }) {
   }, [])
   return (
     <Alone>
-      {hasExpired && <Notice>Your session has ended. Log in to go on where you were.</Notice>}
+      {hasExpired && <Notice>Your session has expired. Log in again to continue.</Notice>}
       <Loaded query={methods}>
         {({ takesPasswords, takesTokens }) => (
           <>
@@ -46,7 +46,7 @@ export function Login({ hasExpired }: { hasExpired: boolean }) {
         )}
       </Loaded>
       {!isSecureContext && (
-        <Notice tone="warn">This connection has no TLS, so others may read your login.</Notice>
+        <Notice tone="warn">This connection does not use TLS, so your credentials are not encrypted.</Notice>
       )}
     </Alone>
   )
@@ -56,7 +56,7 @@ function PasswordForm() {
   const logIn = async (value: (name: string) => string) =>
     (await request('POST /login', { user: value('user'), password: value('password') })).token
   return (
-    <LoginForm title="Log in" about="Use the name and password of a Kafka user." logIn={logIn}>
+    <LoginForm title="Log in" about="Enter the username and password of a Kafka user." logIn={logIn}>
       <Field label="User">
         <input name="user" autocomplete="username" autocapitalize="off" required ref={focus} />
       </Field>
@@ -74,7 +74,8 @@ function TokenForm() {
     const pasted = value('token')
       .trim()
       .replace(/^bearer +/i, '')
-    if (!/^[\w.-]+$/.test(pasted)) throw new Error('a token has only letters, digits, dots and dashes')
+    if (!/^[\w.-]+$/.test(pasted))
+      throw new Error('a token can contain only letters, digits, dots, underscores and hyphens')
     token.value = pasted
     await request('GET /session', {})
     return pasted
@@ -131,14 +132,15 @@ export function Waiting({ error }: { error: ApiError | undefined }) {
     return <Alone>{error ? <Problem error={error} /> : <Loaded query={{}}>{() => null}</Loaded>}</Alone>
   return (
     <Alone>
-      <Card title="This broker is starting" about="The console will open by itself.">
+      <Card title="This broker is starting" about="The console opens automatically when it is ready.">
         <div class="stack">
           <Notice tone="warn">
             <p class="sentence">{error.message}</p>
           </Notice>
           <p class="muted">
-            A broker of a cluster needs a majority of the voters. If others are down, start them again. A
-            broker that has kept running shows the whole cluster, even without a majority.
+            A broker in a cluster can only start when a majority of the voters is reachable. If other brokers
+            are down, start them. The console of a broker that is already running works even without a
+            majority.
           </p>
         </div>
       </Card>

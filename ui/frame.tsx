@@ -47,14 +47,13 @@ function Console() {
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current!.focus()}>
-        Skip to the page
+        Skip to content
       </button>
       <Menu key={path} current={page?.under ?? path} />
       <main ref={main} class="stack" tabIndex={-1}>
         {problem && (
           <Notice tone="bad">
-            <strong>Disconnected:</strong> {problem.message}. The page shows the last known state, and tries
-            again.
+            <strong>Disconnected:</strong> {problem.message}. Showing the last known state while reconnecting.
           </Notice>
         )}
         {session.value!.routes.includes('GET /faults') && <FaultBanner />}
@@ -118,13 +117,18 @@ function Menu({ current }: { current: string }) {
       </nav>
       <footer>
         <div>
-          <strong>{user === 'ANONYMOUS' ? 'No login' : user}</strong>
+          <strong>{user === 'ANONYMOUS' ? 'Anonymous' : user}</strong>
           <span class="muted">
             Broker {nodeId}
             {isReadOnly && ' · read-only'}
           </span>
         </div>
-        <button type="button" class="quiet" aria-label={`Use the ${otherTheme} theme`} onClick={toggleTheme}>
+        <button
+          type="button"
+          class="quiet"
+          aria-label={`Switch to the ${otherTheme} theme`}
+          onClick={toggleTheme}
+        >
           <Icon name="theme" />
         </button>
         {token.value !== null && (
@@ -149,8 +153,8 @@ function Content({ page }: { page: PageDefinition | undefined }) {
   useEffect(() => void page?.load().then(setLoaded, () => setLoaded({ hasFailed: true })), [page])
   if (!page)
     return (
-      <Page title="No such page">
-        <Empty icon="search" title="This broker has no page at this address">
+      <Page title="Page not found">
+        <Empty icon="search" title="There is no page at this URL">
           <a href={href('')}>Go to the overview</a>
         </Empty>
       </Page>
@@ -158,10 +162,10 @@ function Content({ page }: { page: PageDefinition | undefined }) {
   // After an upgrade, the broker no longer has the files that this tab knows.
   if (loaded.hasFailed || bug)
     return (
-      <Page title="This page cannot be shown">
+      <Page title="Cannot display this page">
         <Empty
           icon="warning"
-          title={bug ? `It has a bug: ${bug}` : 'The broker is down, or has been upgraded'}
+          title={bug ? `Internal error: ${bug}` : 'The broker is down or has been upgraded'}
         >
           <button type="button" onClick={() => location.reload()}>
             Reload

@@ -26,15 +26,15 @@ test('an administrator creates a user, a rule and a quota, and the user can read
   const ann = site.own(clientOf(broker.address, 'ann', 'a long secret'))
   expect(await ann.refresh(null)).toEqual([])
 
-  await page.getByRole('link', { name: 'Rules (ACLs)' }).click()
-  await page.getByRole('button', { name: 'Create rule' }).click()
+  await page.getByRole('link', { name: 'ACLs', exact: true }).click()
+  await page.getByRole('button', { name: 'Create ACL' }).click()
   await dialog.getByRole('textbox', { name: 'User' }).fill('ann')
   await dialog.getByRole('textbox', { name: 'Name' }).fill('team-')
-  await dialog.getByLabel('This is a prefix').check()
+  await dialog.getByLabel('Match as a prefix').check()
   await dialog.getByLabel('READ').check()
   await expectAccessible(page)
   await page.keyboard.press('Enter')
-  await page.getByRole('cell', { name: 'every topic that begins with team-' }).waitFor()
+  await page.getByRole('cell', { name: 'every topic with the prefix team-' }).waitFor()
   expect(await ann.refresh(null)).toMatchObject([{ name: 'team-a' }])
 
   await page.getByRole('link', { name: 'Quotas' }).click()
@@ -55,22 +55,22 @@ test('a refused user reads what was missing, and an administrator allows it from
   const ann = site.client(broker, 'ann')
   await expect(ann.requireTopic('orders')).rejects.toMatchObject({ error: 'TOPIC_AUTHORIZATION_FAILED' })
   const own = await site.open(broker, 'refusals', { user: 'ann' })
-  await own.getByRole('row', { name: /DESCRIBE on topic orders The rules do not allow it/ }).waitFor()
+  await own.getByRole('row', { name: /DESCRIBE on topic orders The ACLs do not allow it/ }).waitFor()
 
   const page = await site.open(broker, 'clients', { user: 'admin' })
   await page.getByRole('link', { name: 'Why?' }).click()
-  await page.getByRole('row', { name: /No rule allows it/ }).waitFor()
+  await page.getByRole('row', { name: /No ACL allows it/ }).waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
   await page.getByRole('button', { name: 'Allow ann DESCRIBE on orders' }).click()
   await page.getByRole('button', { name: 'Create', exact: true }).click()
-  await page.getByText('Allowed now').waitFor()
+  await page.getByText('Now allowed').waitFor()
   expect(await ann.requireTopic('orders')).toMatchObject({ name: 'orders' })
 
   await own.getByLabel('Operation').selectOption('WRITE')
   await own.getByLabel('Name').fill('orders')
   await own.keyboard.press('Enter')
-  await own.getByText(/ann lacks the right WRITE on topic orders/).waitFor()
+  await own.getByText(/ann lacks the permission WRITE on topic orders/).waitFor()
 })
 
 test('hostile client ids, software and user names stay text', async ({ site }) => {
@@ -89,7 +89,7 @@ test('hostile client ids, software and user names stay text', async ({ site }) =
     await client.refresh([clientId])
     await client.ask(ApiVersions, { clientSoftwareName: script, clientSoftwareVersion: control })
   }
-  for (const view of ['Refusals', 'Clients']) {
+  for (const view of ['Denied requests', 'Clients']) {
     await page.getByRole('link', { name: view }).click()
     const table = page.getByRole('table', { name: view === 'Clients' ? 'Connections' : view })
     for (const text of [markup, script, visible(control), `${'x'.repeat(255)}…`])

@@ -11,18 +11,18 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
   const { leader } = await partition()
   const replicas = [leader === 1 ? 2 : 1, leader]
   const page = await site.open(cluster.node(1), 'cluster')
-  await page.getByText('Every broker sees every other one.').waitFor()
+  await page.getByText('All brokers can reach each other.').waitFor()
   expect(await page.getByRole('table', { name: 'Certificates' }).count()).toBe(0)
 
   await page.getByRole('button', { name: 'Move partition' }).click()
   await page.getByLabel('Topic').fill('orders')
-  await page.getByLabel('New brokers').fill('9')
-  await page.getByText('It is on').waitFor()
+  await page.getByLabel('New replicas').fill('9')
+  await page.getByText('Current replicas:').waitFor()
   await page.keyboard.press('Enter')
   await page.getByRole('dialog').getByRole('alert').waitFor()
-  await page.getByLabel('New brokers').fill(replicas.join(', '))
+  await page.getByLabel('New replicas').fill(replicas.join(', '))
   await page.keyboard.press('Enter')
-  await page.getByRole('heading', { name: 'Running' }).waitFor()
+  await page.getByRole('heading', { name: 'In progress' }).waitFor()
   await expect.poll(partition, { timeout: 20_000 }).toMatchObject({ replicas, leader })
 
   await page.getByRole('button', { name: 'Elect leaders' }).click()
@@ -31,7 +31,7 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
   await expect.poll(partition, { timeout: 20_000 }).toMatchObject({ leader: replicas[0] })
 
   await page.getByRole('link', { name: 'Settings' }).click()
-  await page.getByLabel('Settings of').selectOption('all')
+  await page.getByLabel('Settings for').selectOption('all')
   await page.getByRole('button', { name: 'Add setting' }).click()
   await page.getByRole('textbox', { name: 'Setting' }).fill('loggerhead.balance.mode')
   await page.getByRole('textbox', { name: 'Value' }).fill('off')
@@ -49,7 +49,7 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
     .waitFor()
   await expectAccessible(page)
   await page.getByRole('link', { name: 'Overview' }).click()
-  await page.getByText('some brokers are missing').first().waitFor()
+  await page.getByText('some brokers are not responding').first().waitFor()
   await expectFitsPhone(page)
 })
 

@@ -16,7 +16,7 @@ test('every view of the demo has data, and so have its charts', { timeout: 300_0
   const visited = []
   for await (const view of views(page)) {
     // The list of injected faults is for the visitor to fill.
-    const expected = view === '#/faults' ? [expect.stringContaining('No request has a fault')] : []
+    const expected = view === '#/faults' ? [expect.stringContaining('No request faults')] : []
     await expect.poll(flaws, { ...PATIENCE, message: view }).toEqual(expected)
     visited.push(view)
   }

@@ -46,7 +46,7 @@ test('a developer injects an error, sees it hit a client, and copies it into a t
 test('a hostile name stays a string in the shown code', async ({ site }) => {
   const page = await site.open(await site.broker(), 'faults?kind=disconnect')
   for (const clientId of [...HOSTILE_TEXTS, "'); throw 1; ('", 'a\\']) {
-    await page.getByLabel('Client id').fill(clientId)
+    await page.getByLabel('Client ID').fill(clientId)
     const calls: unknown[] = []
     await runShownCode(page, 'broker', { faults: { disconnect: (...args: unknown[]) => calls.push(args) } })
     expect(calls).toEqual([['Produce', { clientId }]])
@@ -74,7 +74,7 @@ test('a developer freezes a leader, and kills the broker that serves the page', 
 
   const next = cluster.node(own === 1 ? 2 : 1).consoleUrl
   await button(page, `Kill broker ${own}`).click()
-  await button(page, 'Kill it and move').click()
+  await button(page, 'Kill and switch').click()
   await page.waitForURL(url => url.origin === next)
   await button(page, `Start broker ${own}`).waitFor()
   expect(cluster.brokers).toHaveLength(2)

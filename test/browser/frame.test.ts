@@ -5,7 +5,7 @@ import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixtur
 test('the frame names the user and the broker, and fits a phone', async ({ site }) => {
   const cluster = await site.cluster({ users: { ann: ['READ TOPIC orders'] } })
   const page = await site.open(cluster.node(2), 'nowhere', { user: 'ann' })
-  await page.getByRole('heading', { name: 'No such page' }).waitFor()
+  await page.getByRole('heading', { name: 'Page not found' }).waitFor()
   expect(await page.getByRole('complementary').textContent()).toContain('annBroker 2')
   await expectAccessible(page)
   await expectFitsPhone(page)

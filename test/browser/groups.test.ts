@@ -25,9 +25,9 @@ test('a user with few rights resets their group after a preview, but cannot dele
 
   await page.getByRole('link', { name: 'billing' }).click()
   await button('Reset offsets').press('Enter')
-  await page.getByLabel('Move to').selectOption('Back or ahead')
+  await page.getByLabel('Reset to').selectOption('Shift by')
   await page.getByLabel('Records').fill('-3')
-  await page.getByText('The group will read 3 records again').waitFor()
+  await page.getByText('The group will reprocess 3 records and').waitFor()
   await expectAccessible(page)
   expect(await fetchCommitted(client, 'billing')).toEqual(at(4))
   await page.getByLabel('Records').press('Enter')
@@ -71,5 +71,5 @@ test('a preview counts only records that exist, also for an offset beyond the en
   await commitOffsets(site.client(broker), 'mirrored', at(100))
   const page = await site.open(broker, 'group?name=mirrored')
   await page.getByRole('button', { name: 'Reset offsets' }).click()
-  expect(await page.getByText('The group will read').textContent()).toContain('read 2 records again')
+  expect(await page.getByText('The group will reprocess').textContent()).toContain('reprocess 2 records and')
 })

@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
-const treeOf = (page: Page) => page.getByRole('navigation', { name: 'Tree of keys' })
+const treeOf = (page: Page) => page.getByRole('navigation', { name: 'Key tree' })
 
 test('a user edits a key while somebody else changes it, and neither change is lost unseen', async ({
   site,
@@ -24,7 +24,7 @@ test('a user edits a key while somebody else changes it, and neither change is l
   await dialog.getByText('nothing was written').waitFor()
   expect((await broker.kv.get('config/limit'))?.value).toBe('theirs')
 
-  await button(page, 'Let my value replace theirs').click()
+  await button(page, 'Overwrite their value').click()
   await button(page, 'Save').click()
   for (const name of ['History', 'Live changes']) {
     const table = page.getByRole('table', { name })
@@ -105,8 +105,8 @@ test("a user logs in to the store, sees only its role's keys, and hostile ones d
   }
   await button(page, 'Edit').click()
   await button(page, 'Save').click()
-  await page.getByText('ann needs a role that may write this key').waitFor()
+  await page.getByText('ann needs a role that can write this key').waitFor()
   await page.keyboard.press('Escape')
   await button(page, 'Log out ann').click()
-  await page.getByRole('heading', { name: 'Log in to the store' }).waitFor()
+  await page.getByRole('heading', { name: 'Log in to the key-value store' }).waitFor()
 })

@@ -45,7 +45,7 @@ test('a new password ends the session of an open tab, and the next login returns
   await userShown(page, 'ann')
   const admin = site.client(broker)
   await setPassword(admin, 'ann', 'new', admin.random)
-  await page.getByText('Your session has ended').waitFor()
+  await page.getByText('Your session has expired').waitFor()
   await logIn(page, 'ann', 'new')
   await userShown(page, 'ann')
   expect(page.url()).toMatch(/#\/somewhere\?name=orders$/)

@@ -125,7 +125,9 @@ test('the page works under a name without TLS, and through a proxy with TLS and 
   for (const url of [`https://proxy.example:${proxy}/tools/kafka/`, `http://broker.example:${port}/`]) {
     const page = await site.visit(url, { ignoreHTTPSErrors: true })
     await page.getByLabel('User').fill('ann')
-    expect(await page.getByText('This connection has no TLS').count()).toBe(url.startsWith('https') ? 0 : 1)
+    expect(await page.getByText('This connection does not use TLS').count()).toBe(
+      url.startsWith('https') ? 0 : 1,
+    )
     await page.getByLabel('Password').fill(passwordOf('ann'))
     const live = page.waitForResponse(`${url}api/v1/live`)
     await page.keyboard.press('Enter')

@@ -27,7 +27,7 @@ test('every view tells a user without rights what it may see, and says when the 
   const page = await site.open(broker, '', { user: 'nobody' })
   for await (const view of views(page)) {
     expect(await page.getByRole('main').textContent(), view).not.toContain('hidden')
-    for (const alert of await alertsOf(page)) expect(alert, view).toMatch(/^You may not see this/)
+    for (const alert of await alertsOf(page)) expect(alert, view).toMatch(/^Access denied/)
   }
   await broker.close()
   await page.getByText('Disconnected:').waitFor()

@@ -14,28 +14,28 @@ test('a visitor sees the election after a leader was killed, and then that no ma
   const [other, watched] = [1, 2, 3].filter(id => id !== first) as [number, number]
   const page = await site.open(cluster.node(watched), 'raft')
   await page.getByRole('heading', { name: 'orders, partition 0' }).waitFor()
-  await page.getByText(`Broker ${first} leads in term`).waitFor()
+  await page.getByText(`Broker ${first} is the leader in term`).waitFor()
   await laneOf(page, watched).getByText('committed 3').waitFor()
 
   await cluster.kill(first)
-  const election = page.getByRole('row', { name: `Broker ${first} led, and could no longer be reached.` })
+  const election = page.getByRole('row', { name: `The leader, broker ${first}, became unreachable.` })
   await election.waitFor()
   await cluster.produce('orders', recordsOf(2))
   const { leader: leaderId, leaderEpoch } = (await site.client(cluster.node(watched)).requireTopic('orders'))
     .partitions[0]!
-  await page.getByText(`Broker ${leaderId} leads in term ${leaderEpoch}.`).waitFor()
+  await page.getByText(`Broker ${leaderId} is the leader in term ${leaderEpoch}.`).waitFor()
   await election.getByRole('cell', { name: `Broker ${leaderId}`, exact: true }).waitFor()
-  await laneOf(page, first).getByText('2 offsets ago').waitFor()
+  await laneOf(page, first).getByText('2 offsets behind').waitFor()
   await laneOf(page, watched).getByText('committed 5').waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
 
   await cluster.kill(other)
   const late = await site.open(cluster.node(watched), 'raft?topic=orders&partition=0')
-  await late.getByText('This broker reaches no majority').waitFor()
+  await late.getByText('This broker cannot reach a majority').waitFor()
   await laneOf(late, watched).getByText('committed 5').waitFor()
   await laneOf(late, other).getByText('unreachable').waitFor()
-  await late.getByRole('row', { name: 'The metadata log no leader' }).waitFor()
+  await late.getByRole('row', { name: 'Metadata log no leader' }).waitFor()
 })
 
 test('on a single broker, a user with few rights sees only its own topics', async ({ site }) => {
@@ -46,5 +46,5 @@ test('on a single broker, a user with few rights sees only its own topics', asyn
   const links = page.getByRole('table', { name: 'Partitions' }).getByRole('link')
   expect(await links.allTextContents()).toEqual([`${own}-0`])
   await page.goto(`${broker.consoleUrl}/#/raft?topic=${others[0]}&partition=0`)
-  await page.getByText('You may not see this').waitFor()
+  await page.getByText('Access denied').waitFor()
 })

@@ -15,8 +15,8 @@ test('a user sends a record, and follows its way over three brokers to a group',
   await page.getByRole('button', { name: 'Send a record' }).first().click()
   await page.getByRole('textbox', { name: 'Value', exact: true }).fill('{"id":1}')
   await page.getByRole('button', { name: 'Send', exact: true }).click()
-  await page.getByRole('status').getByRole('link', { name: /way/ }).press('Enter')
-  const times = page.getByRole('list', { name: 'Times' }).getByRole('listitem')
+  await page.getByRole('status').getByRole('link', { name: 'Trace this record' }).press('Enter')
+  const times = page.getByRole('list', { name: 'Latency' }).getByRole('listitem')
   await times.nth(3).waitFor()
   expect((await times.allTextContents()).sort()).toEqual(
     [/^Committed/, /broker 1/, /broker 2/, /broker 3/].map(label => expect.stringMatching(label)),
@@ -26,7 +26,7 @@ test('a user sends a record, and follows its way over three brokers to a group',
     `Broker ${cluster.leaderOf('orders', 0)}The leader has`,
   )
   await commitOffsets(site.client(cluster.node(1)), 'billing', [{ ...ORDERS, offset: 1 }])
-  await stageOn(page, 'Read').getByText('It has moved on to offset 1.').waitFor()
+  await stageOn(page, 'Read').getByText('Past this record, at offset 1.').waitFor()
   await cluster.kill(3)
   await stageOn(page, 'Stored')
     .getByText(/Broker 3 (cannot be reached|is not responding)/)
@@ -53,5 +53,5 @@ test('a user sees a transaction abort, and hostile names are only text', async (
   expect(await page.locator('main :is(img, script)').count()).toBe(0)
   await expectFitsPhone(page)
   await page.getByRole('link', { name: 'offset 2' }).click()
-  await page.getByText('It wrote this marker to end a transaction.').waitFor()
+  await page.getByText('Wrote this marker to end a transaction.').waitFor()
 })

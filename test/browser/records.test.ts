@@ -56,7 +56,7 @@ test('a user finds one record among many, edits it, and sends it again', async (
   await value.fill((await value.inputValue()).replace('needle', 'pin'))
   await expectAccessible(page)
   await button(page, 'Send').click()
-  const link = await page.getByRole('link', { name: 'Follow its way' }).getAttribute('href')
+  const link = await page.getByRole('link', { name: 'Trace this record' }).getAttribute('href')
   const [partition, from] = link!.match(/\d+/g)!.map(Number)
   const [copy] = await broker.records('orders', { partition, from, as: 'buffer' })
   expect([String(copy!.key), String(copy!.value)]).toEqual(['o-1234', needle.replace('needle', 'pin')])
@@ -79,7 +79,7 @@ test('an edit keeps line ends, and bytes that are no text', async ({ site }) => 
     await field.fill((await field.inputValue()) + added)
   }
   await button(page, 'Send').click()
-  await page.getByRole('link', { name: 'Follow its way' }).waitFor()
+  await page.getByRole('link', { name: 'Trace this record' }).waitFor()
   expect(await broker.records('mails', { from: 1, as: 'buffer' })).toMatchObject([
     { key, value: Buffer.from('a\r\nb\r\nc'), headers: { stack: Buffer.from('x\nyz') } },
   ])
@@ -95,20 +95,20 @@ test('a user with few rights sends dead letters back, and reads why one stays', 
     letterOf('orders', 'milk'),
   ])
   const page = await site.open(broker, 'records?topic=letters', { user: 'ann' })
-  await button(page, 'Select all letters').click()
+  await button(page, 'Select all dead letters').click()
   await button(page, 'Send 3 back').click()
   expect(await page.getByRole('listitem').allTextContents()).toEqual([
     '2 records to orders',
     '1 record to payroll',
   ])
   await button(page, 'Send back').click()
-  expect(await page.getByRole('alert').textContent()).toMatch(/^2 records went back.1 did not: .*payroll/)
+  expect(await page.getByRole('alert').textContent()).toMatch(/^Sent 2 records back.1 failed: .*payroll/)
   expect(await broker.records('orders')).toMatchObject([{ value: 'tea' }, { value: 'milk' }])
   expect(await broker.records('payroll')).toEqual([])
   await button(page, 'Cancel').click()
   await page.getByRole('combobox', { name: 'Topic' }).fill('payroll')
   await page.keyboard.press('Enter')
-  await page.getByText('You may not see this').waitFor()
+  await page.getByText('Access denied').waitFor()
 })
 
 test('a live tail follows a topic, pauses, and says how many records it has skipped', async ({ site }) => {
@@ -170,7 +170,7 @@ test('hostile records do no harm, and survive an export and an import', async ({
   await button(page, 'Import').click()
   await page.getByLabel('File').setInputFiles(file)
   await page.getByRole('dialog').getByRole('button', { name: 'Import' }).click()
-  await page.getByText('9 records went into copy').waitFor()
+  await page.getByText('Imported 9 records into copy').waitFor()
   const [copies, originals] = await Promise.all(
     ['copy', 'hostile'].map(topic => broker.records(topic, { as: 'buffer' })),
   )
@@ -178,6 +178,6 @@ test('hostile records do no harm, and survive an export and an import', async ({
 
   await page.evaluate(`location.hash = '#/records?topic=large'`)
   await button(page, /^Open offset 0 .*large/).click()
-  await page.getByText('Only the first 64 KiB are shown').waitFor()
+  await page.getByText('Showing the first 64 KiB').waitFor()
   expect((await readFile(await save('Download the value'))).equals(large)).toBe(true)
 })

@@ -73,5 +73,5 @@ test('a user with few rights sees only some subjects, and hostile ones do no har
   await button(page, 'Save').click()
   await page.getByText('the user ann needs the right ALTER_CONFIGS').waitFor()
   await page.goto(`${broker.consoleUrl}/#/subject?name=salaries-value`)
-  await page.getByText('You may not see this').waitFor()
+  await page.getByText('Access denied').waitFor()
 })

@@ -28,19 +28,19 @@ test('a user creates a subscription, reads why its sink refuses, and sends the d
 
   await broker.produce('orders', { value: 'tea' })
   await page.getByRole('table', { name: 'Attempts' }).getByText('<script>alert(1)</script>').waitFor()
-  expect(await page.getByRole('link', { name: 'Read them' }).getAttribute('href')).toContain('dlq.billing')
+  expect(await page.getByRole('link', { name: 'View them' }).getAttribute('href')).toContain('dlq.billing')
   await expectAccessible(page)
   await expectFitsPhone(page)
 
   sink.status = 200
   await button(page, 'Send test event').click()
-  await page.getByText('The sink has responded with status 200').waitFor()
-  await page.getByRole('cell', { name: 'a test event' }).waitFor()
+  await page.getByText('The sink responded with status 200').waitFor()
+  await page.getByRole('cell', { name: 'test event' }).waitFor()
   await button(page, 'Pause').click()
   await expect.poll(() => broker.subscription('billing')).toMatchObject({ state: 'paused' })
   await button(page, 'Resume').click()
   await button(page, 'Redrive').click()
-  await button(page, 'Send again').click()
+  await button(page, 'Redeliver').click()
   await expect.poll(() => broker.subscription('billing')).toMatchObject({ delivered: 1 })
 
   await button(page, 'Delete subscription').click()

@@ -31,7 +31,7 @@ export class ApiError extends Error {
 export const DISCONNECTED = new ApiError({
   status: 0,
   error: 'DISCONNECTED',
-  message: 'the broker does not answer',
+  message: 'the broker is not responding',
 })
 
 /** The proof of the login. `sessionStorage` belongs to this tab and this port, unlike a cookie. */
@@ -122,7 +122,7 @@ async function send(name: string, input: object, signal?: AbortSignal): Promise<
   }).catch(disconnected)
   if (response.ok) return response
   // A proxy, or a broker that starts, answers in a form of its own.
-  const { error = 'UNAVAILABLE', message = `the server has answered with status ${response.status}` } =
+  const { error = 'UNAVAILABLE', message = `the server responded with status ${response.status}` } =
     await response.json().catch(() => ({}))
   throw errorOf({ status: response.status, error, message })
 }

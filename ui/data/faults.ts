@@ -19,7 +19,7 @@ export function describeFault({
     effect.kind === 'error'
       ? `fails with ${effect.error}`
       : effect.kind === 'delay'
-        ? `waits for ${effect.ms.toLocaleString('en-US')} ms`
+        ? `is delayed by ${effect.ms.toLocaleString('en-US')} ms`
         : 'loses its connection'
   const place = [topic, partition === undefined ? undefined : `partition ${partition}`].filter(Boolean)
   return [

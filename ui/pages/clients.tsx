@@ -14,19 +14,19 @@ export default function Clients() {
   const { filter } = useListing()
   const clients = useLive('GET /clients', { filter, sort: useView().parameters.sort })
   const empty = filter ? (
-    <Empty icon="search" title="No connection matches">
-      The filter looks at client id, software, user, address and errors.
+    <Empty icon="search" title="No matching connections">
+      The filter searches the client ID, software, user, address and errors.
     </Empty>
   ) : (
-    <Empty icon="clients" title="No client is connected">
-      <p>Producers and consumers appear here as soon as they connect. This command starts one:</p>
+    <Empty icon="clients" title="No clients connected">
+      <p>Producers and consumers appear here when they connect. To start a consumer, run:</p>
       <Command>npx loggerhead consume greetings</Command>
     </Empty>
   )
   return (
     <Page
       title="Clients"
-      about="The connections of Kafka clients to all brokers, and the errors that they were last sent."
+      about="Kafka client connections on all brokers, with the latest errors returned to each."
     >
       <Loaded query={clients}>
         {({ rows, total, connections, throttled, rates, since, silent }) => (
@@ -39,7 +39,7 @@ export default function Clients() {
                 { label: 'Received', value: `${formatBytes(rates.bytesIn)}/s` },
                 { label: 'Sent', value: `${formatBytes(rates.bytesOut)}/s` },
                 {
-                  label: 'Throttled now',
+                  label: 'Throttled',
                   value: formatCount(throttled),
                   tone: throttled > 0 ? 'warn' : undefined,
                 },
@@ -47,13 +47,16 @@ export default function Clients() {
             />
             <Card
               title="Connections"
-              about={`Closed connections stay listed if they had an error. Recorded since ${formatTime(since)}.`}
+              about={
+                'Closed connections remain listed if they had an error. Showing activity since ' +
+                `${formatTime(since)}.`
+              }
               actions={<Filter label="Filter connections" />}
             >
               <Table label="Connections" rows={rows} keyOf={keyOf} columns={COLUMNS} empty={empty} />
               {total > rows.length && (
                 <footer class="pager muted">
-                  These are the first {rows.length} of {formatCount(total)}. Filter or sort to see the others.
+                  Showing the first {rows.length} of {formatCount(total)}. Filter or sort to see the rest.
                 </footer>
               )}
             </Card>
@@ -79,7 +82,7 @@ const COLUMNS: Column<Client>[] = [
     title: 'Client',
     cell: ({ clientId, software: { name, version } }) => (
       <TwoLines second={name === 'unknown' ? 'unknown software' : `${name} ${version}`}>
-        {clientId ? <strong>{clientId}</strong> : <em>no client id</em>}
+        {clientId ? <strong>{clientId}</strong> : <em>no client ID</em>}
       </TwoLines>
     ),
   },
@@ -113,7 +116,7 @@ function Trouble({ user, errors, isMuted, mutedMs }: Client) {
       {mutedMs > 0 && (
         <li>
           <Badge tone={isMuted ? 'warn' : 'plain'}>{isMuted ? 'Throttled' : 'Was throttled'}</Badge>
-          <small class="muted"> {formatDuration(mutedMs)} in all</small>
+          <small class="muted"> {formatDuration(mutedMs)} in total</small>
         </li>
       )}
       {errors.map(({ api, error, topic, count, at }) => (

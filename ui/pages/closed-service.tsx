@@ -10,12 +10,12 @@ export function ClosedService({ title, service }: { title: string; service: Serv
       <Card>
         <Empty
           icon="warning"
-          title={service.isOn ? 'This service is out of your reach' : 'This service is off'}
+          title={service.isOn ? 'You cannot access this service' : 'This service is disabled'}
         >
           <p class="sentence">
             {service.isOn
               ? service.obstacle
-              : `Restart the broker with loggerhead.${service.name}.enable=true`}
+              : `To enable it, restart the broker with loggerhead.${service.name}.enable=true`}
             .
           </p>
           {!service.isOn && <Code>{`npx loggerhead start --enable ${service.name}`}</Code>}

@@ -13,12 +13,12 @@ const KINDS = {
     title: 'Volumes',
     noun: 'volume',
     icon: 'volumes',
-    about: 'Replicated disks that one machine writes, over NBD.',
+    about: 'Replicated block devices with a single writer, served over NBD.',
     creation: 'volume create db --size 20G',
     columns: [
       {
         title: 'Holder',
-        cell: ({ holder }) => (holder ? holder.name + (holder.hasLease ? '' : ' (silent)') : '–'),
+        cell: ({ holder }) => (holder ? holder.name + (holder.hasLease ? '' : ' (not responding)') : '–'),
       },
       { title: 'Snapshots', kind: 'number', isMinor: true, cell: row => row.snapshots?.length ?? '–' },
       { title: 'Size', kind: 'number', cell: row => formatBytes(row.size) },
@@ -28,7 +28,7 @@ const KINDS = {
     title: 'File systems',
     noun: 'file system',
     icon: 'folder',
-    about: 'Replicated folders that many machines share, over NFS.',
+    about: 'Replicated file systems that many machines can share, served over NFS.',
     creation: 'files create uploads',
     columns: [
       { title: 'Inodes', kind: 'number', isMinor: true, cell: row => row.inodes ?? '–' },
@@ -53,12 +53,12 @@ function Exports({ port }: { port: keyof typeof KINDS }) {
     { title: 'On disk', kind: 'number', isMinor: true, cell: row => formatBytes(row.logBytes) },
   ]
   const empty = (
-    <Empty icon={icon} title={listing.filter ? `No ${noun} has this name` : `No ${noun}s yet`}>
+    <Empty icon={icon} title={listing.filter ? `No matching ${noun}s` : `No ${noun}s yet`}>
       <Code>{`npx loggerhead ${creation}`}</Code>
     </Empty>
   )
   return (
-    <Page title={title} about={`${about} Sizes are those of one replica.`}>
+    <Page title={title} about={`${about} Sizes are per replica.`}>
       {chosen && <Details {...chosen} />}
       <Loaded query={query}>
         {({ rows, total }) => (
@@ -75,7 +75,7 @@ function Exports({ port }: { port: keyof typeof KINDS }) {
 function linkTo({ name, problem }: Row) {
   return (
     <a class="clip" href={hrefWith({ name })}>
-      {problem ? `${name} (not available)` : name}
+      {problem ? `${name} (unavailable)` : name}
     </a>
   )
 }
@@ -86,7 +86,7 @@ function Details({ name, problem, rules, fenced, snapshots, command }: Row) {
   )
   const items = {
     Problem: problem,
-    Allows: allowed?.join(', '),
+    'Allowed addresses': allowed?.join(', '),
     'Fenced holders': fenced?.join(', ') || undefined,
     Snapshots: snapshots?.map(one => `${one.name} (${formatTime(one.createdMs)})`).join(', ') || undefined,
     Command: command && <Code>{command}</Code>,

@@ -97,7 +97,7 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     load: () => import('./clients.tsx'),
   },
   refusals: {
-    menu: { section: 'Insight', title: 'Refusals', icon: 'refusals' },
+    menu: { section: 'Insight', title: 'Denied requests', icon: 'refusals' },
     load: () => import('./refusals/refusals.tsx'),
   },
   cluster: {

@@ -27,13 +27,12 @@ export function BrokerControls({ nodeId }: { nodeId: number }) {
           <DialogButton
             key={action}
             {...button}
-            title={`Broker ${nodeId} serves this page`}
-            submit={`${button.label} it and move`}
+            title={`Broker ${nodeId} is serving this page`}
+            submit={`${button.label} and switch`}
             onSubmit={actAndMove}
           >
             <p>
-              This tab moves to the console of broker {other.nodeId}, on port {other.consolePort}. You see the
-              same page there.
+              This tab will switch to the same page on broker {other.nodeId}, on port {other.consolePort}.
             </p>
           </DialogButton>
         )

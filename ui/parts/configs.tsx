@@ -15,7 +15,7 @@ const ORIGINS: Readonly<Record<string, string>> = {
   group: 'This group',
   broker: 'This broker',
   'all brokers': 'All brokers',
-  start: 'Start of the broker',
+  start: 'Startup configuration',
 }
 
 /** `name` is the id of a broker, or empty for the values that all brokers share. */
@@ -26,7 +26,7 @@ export function ConfigTable(resource: Resource) {
   return (
     <Card
       title="Settings"
-      about="Those that are set come first."
+      about="Overridden settings are listed first."
       actions={<Filter label="Filter settings" />}
     >
       <Loaded query={query}>
@@ -41,7 +41,9 @@ export function ConfigTable(resource: Resource) {
                 rows={found.slice(skip, skip + limit)}
                 keyOf={({ name }) => name}
                 columns={columnsOf(resource)}
-                empty={<Empty icon="search" title={filter ? 'No setting has this name' : 'Nothing is set'} />}
+                empty={
+                  <Empty icon="search" title={filter ? 'No matching settings' : 'No settings overridden'} />
+                }
               />
               <Pager total={found.length} />
             </>
@@ -57,7 +59,7 @@ function columnsOf(resource: Resource): Column<Config>[] {
     { title: 'Setting', cell: ({ name }) => <code>{name}</code> },
     { title: 'Value', kind: 'wide', cell: config => <Value {...config} /> },
     {
-      title: 'Origin',
+      title: 'Source',
       cell: config =>
         config.isDefault ? (
           <span class="muted">Default</span>
@@ -109,7 +111,7 @@ function Edit({ config, resource }: { config: Config; resource: Resource }) {
       onSubmit={async values => {
         const value = values('inherits') ? null : values('value')
         await change('PATCH /configs', { type, name, setting: config.name, value })
-        toast(`${config.name} is changed.`)
+        toast(`${config.name} updated.`)
       }}
     >
       <EditFields config={config} mayInherit={isOwn(config, resource)} />

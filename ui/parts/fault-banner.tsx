@@ -33,11 +33,10 @@ export function FaultBanner() {
             {troubles.length === 1 ? 'A fault is active' : `${troubles.length} faults are active`}
           </a>
           : {named}
-          {troubles.length > NAMED_MAX &&
-            `There ${troubles.length === NAMED_MAX + 1 ? 'is one' : 'are'} more.`}
+          {troubles.length > NAMED_MAX && `Plus ${troubles.length - NAMED_MAX} more.`}
         </p>
         <span class="muted">
-          {troubles.length === 1 ? 'Ends' : 'All end'} in{' '}
+          {troubles.length === 1 ? 'Expires' : 'All expire'} in{' '}
           <Countdown to={Math.max(...troubles.map(({ endsAt }) => endsAt))} />
         </span>
         <ChangeButton label="End now" onClick={() => removeFaults()} />
@@ -50,7 +49,8 @@ export function FaultBanner() {
 export async function removeFaults(id?: string): Promise<void> {
   const { missed } = await change('DELETE /faults', { id })
   // A broker that has just been brought back cannot answer yet, which is no news.
-  if (id !== undefined && missed.length > 0) toast(`${missed.join(' ')} It may still have the fault.`, 'bad')
+  if (id !== undefined && missed.length > 0)
+    toast(`${missed.join(' ')} The fault may still be active there.`, 'bad')
 }
 
 /** Shows the time that is left, as `4:07`. Screen readers do not announce each second of a timer. */

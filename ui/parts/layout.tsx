@@ -199,7 +199,7 @@ export function Loaded<Data>({
     return (
       <>
         {error && error.status !== 0 && (
-          <Notice tone="warn">This is the last known state: {error.message}</Notice>
+          <Notice tone="warn">Showing the last known state: {error.message}</Notice>
         )}
         {children(data)}
       </>
@@ -216,9 +216,9 @@ export function Loaded<Data>({
 
 const TITLES: Readonly<Record<number, string>> = {
   0: 'No connection to the broker',
-  403: 'You may not see this',
+  403: 'Access denied',
   404: 'Not found',
-  503: 'The cluster cannot answer now',
+  503: 'The cluster is currently unavailable',
 }
 
 export function Problem({ error }: { error: NonNullable<Query<never>['error']> }) {
@@ -226,7 +226,7 @@ export function Problem({ error }: { error: NonNullable<Query<never>['error']> }
     <div role="alert">
       <Empty
         icon={error.status === 403 ? 'access' : 'warning'}
-        title={TITLES[error.status] ?? 'That did not work'}
+        title={TITLES[error.status] ?? 'Something went wrong'}
       >
         <p class="sentence">{error.message}</p>
         {error.status !== 0 && <code>{error.error}</code>}

@@ -14,7 +14,7 @@ export type PartitionName = { topic: string; partition: number }
 export const METADATA_TOPIC = '__cluster_metadata'
 
 export function titleOf({ topic, partition }: PartitionName): string {
-  return topic === METADATA_TOPIC ? 'The metadata log' : `${topic}, partition ${partition}`
+  return topic === METADATA_TOPIC ? 'Metadata log' : `${topic}, partition ${partition}`
 }
 
 /** Returns the leader's replica, or else the first one that answers. */
@@ -44,14 +44,12 @@ export function PartitionList(props: ReturnType<typeof usePartitions> & { column
       aria-current={topic === chosen?.topic && partition === chosen.partition ? 'true' : undefined}
       onClick={() => scrollTo(0, 0)}
     >
-      {topic === METADATA_TOPIC ? 'The metadata log' : `${topic}-${partition}`}
+      {topic === METADATA_TOPIC ? 'Metadata log' : `${topic}-${partition}`}
     </a>
   )
   const empty = (
     <Empty icon="search" title="No partitions">
-      {filter
-        ? 'No topic has this text in its name.'
-        : 'This list has only the topics that you may describe.'}
+      {filter ? 'No topics match the filter.' : 'Only topics on which you have DESCRIBE are listed.'}
     </Empty>
   )
   return (
@@ -81,7 +79,7 @@ export function PartitionList(props: ReturnType<typeof usePartitions> & { column
 function healthOf({ total, leaderless, underReplicated }: List): string {
   const troubles = [
     leaderless > 0 && `${formatCount(leaderless)} without a leader`,
-    underReplicated > 0 && `${formatCount(underReplicated)} with a replica out of sync`,
+    underReplicated > 0 && `${formatCount(underReplicated)} under-replicated`,
   ]
   return [plural(total, 'partition'), ...troubles.filter(Boolean)].join(', ')
 }

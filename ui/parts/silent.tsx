@@ -10,7 +10,7 @@ export function SilentBrokers({ silent }: { silent: readonly { nodeId: number; m
   return (
     <Notice tone="warn">
       <strong>This view is incomplete.</strong>{' '}
-      {messages.length <= NAMED_MAX ? messages.join(' ') : `The brokers ${ids} do not answer.`}
+      {messages.length <= NAMED_MAX ? messages.join(' ') : `Brokers ${ids} are not responding.`}
     </Notice>
   )
 }

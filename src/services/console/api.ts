@@ -100,7 +100,7 @@ export class ConsoleApi {
   /** Yields the output of a GET route, or each event of its stream. */
   async *#follow(name: string, given: unknown, caller: Origin): AsyncGenerator<unknown> {
     const [method, path] = name.split(' ')
-    if (method !== 'GET') throw apiError(400, 'INVALID_REQUEST', `${name} is no GET route`)
+    if (method !== 'GET') throw apiError(400, 'INVALID_REQUEST', `${name} is not a GET route`)
     const { handler: route } = this.pipeline.find(method, PREFIX + path)
     const input = checkInput(given, route.input)
     await this.#ownTurn()
@@ -174,7 +174,7 @@ export class ConsoleApi {
     const log = (isDone: boolean) =>
       this.#host.logger.info(
         { event: 'console-change', route, user, client: host, target, isDone },
-        isDone ? 'a user has changed something in the console' : 'a change in the console has failed',
+        isDone ? 'a user made a change in the console' : 'a change in the console failed',
       )
     outcome.then(
       () => log(true),
@@ -200,7 +200,7 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: ConsoleC
   } catch (error) {
     if (!hasBegun) throw error
     // A client that still reads must not take the lines so far for the whole result.
-    const cause = signal.aborted ? apiError(503, 'UNAVAILABLE', 'the broker is stopping') : error
+    const cause = signal.aborted ? apiError(503, 'UNAVAILABLE', 'the broker is shutting down') : error
     yield `${JSON.stringify({ failure: apiFailureOf(cause, host) })}\n`
   }
 }

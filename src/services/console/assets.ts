@@ -11,7 +11,8 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 
 const NOT_BUILT =
-  'this broker runs from its sources or from the bundle of an application, which lack the page: start it with the command loggerhead, or keep the package out of the bundle'
+  "the console's files are missing because this broker runs from source or from an application bundle: " +
+  'start it with the loggerhead command, or exclude the package from the bundle'
 
 export type Assets = Pick<ServiceHost, 'readAsset'>
 
@@ -24,7 +25,7 @@ export async function serveAsset(request: HttpRequest, assets: Assets): Promise<
   const takesGzip = /\bgzip\b(?! *; *q=0(?:\.0*)?(?:,|$))/.test(request.header('accept-encoding') ?? '')
   const body = name && (await assets.readAsset(takesGzip ? `${name}.gz` : name))
   if (!name || !body)
-    throw isPage ? apiError(503, 'NOT_BUILT', NOT_BUILT) : apiError(404, 'NOT_FOUND', 'there is no such file')
+    throw isPage ? apiError(503, 'NOT_BUILT', NOT_BUILT) : apiError(404, 'NOT_FOUND', 'file not found')
   const headers = {
     'content-type': TYPES[name.split('.').at(-1)!]!,
     'cache-control': isPage ? 'no-cache' : 'max-age=31536000, immutable',

@@ -11,7 +11,7 @@ const OBJECT = { input: v.strictObject({ bucket: name, key: name }), right: 'del
 
 export const bucketRoutes = {
   'GET /buckets': route({
-    summary: 'Lists the buckets that the caller may see. One without a leader has no summary.',
+    summary: 'Lists the buckets that the caller can see. A bucket without a leader has no summary.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, call) {
@@ -26,7 +26,7 @@ export const bucketRoutes = {
   }),
 
   'GET /objects': route({
-    summary: 'Lists the objects and the prefixes directly below a prefix. The next page begins after `last`.',
+    summary: 'Lists the objects and prefixes directly below a prefix. The next page starts after `last`.',
     input: v.strictObject({
       bucket: name,
       prefix: v.optional(name, ''),

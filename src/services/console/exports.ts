@@ -6,7 +6,7 @@ import { route } from './route.ts'
 
 export const exportRoutes = {
   'GET /exports': route({
-    summary: 'Lists the volumes or the file systems that the caller may see.',
+    summary: 'Lists the volumes or file systems that the caller can see.',
     input: v.strictObject({ port: v.picklist(['volumes', 'files']), ...LISTING }),
     right: 'delegated',
     async serve({ port, ...listing }, call) {

@@ -7,7 +7,7 @@ export const kafkaString = v.pipe(v.string(), v.maxBytes(32_767))
 
 /** The fields that the input of every long list has. */
 export const LISTING = {
-  filter: v.optional(v.pipe(v.string(), v.description('Only rows whose name has this text.')), ''),
+  filter: v.optional(v.pipe(v.string(), v.description('Only rows whose name contains this text.')), ''),
   skip: v.optional(nonNegativeInteger, 0),
   limit: v.optional(v.pipe(nonNegativeInteger, v.maxValue(200)), 50),
 }

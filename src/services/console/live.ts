@@ -48,7 +48,7 @@ export const liveRoutes = {
         throw apiError(
           429,
           'TOO_MANY_REQUESTS',
-          `${STREAMS_MAX} tabs show live data of this broker: close one`,
+          `${STREAMS_MAX} tabs are already showing live data from this broker: close one`,
         )
       streams.count++
       const ended = new AbortController()

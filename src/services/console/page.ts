@@ -47,10 +47,10 @@ export function serveFallback(request: HttpRequest, broker: IdleBroker): Promise
   const { status, reason } = broker
   const failure: ApiFailure =
     status === 'starting'
-      ? { error: 'BROKER_STARTING', message: reason ?? 'it opens and checks its data folders' }
+      ? { error: 'BROKER_STARTING', message: reason ?? 'it is opening and checking its data directories' }
       : {
           error: 'BROKER_NOT_AVAILABLE',
-          message: `the broker ${status === 'failed' ? 'has failed' : 'stops'}`,
+          message: `the broker ${status === 'failed' ? 'has failed' : 'is shutting down'}`,
         }
   return servePage(request, broker, async () => jsonResponse(503, failure))
 }

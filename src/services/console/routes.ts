@@ -45,7 +45,7 @@ export const CONSOLE_ROUTES = {
   'GET /openapi.json': route({
     summary: 'Returns this document.',
     right: 'public',
-    serve: (_, { pipeline }) => pipeline.describe('The API of the Loggerhead console', '.'),
+    serve: (_, { pipeline }) => pipeline.describe('Loggerhead console API', '.'),
   }),
   ...rebalanceRoutes,
   ...recordTraceRoutes,

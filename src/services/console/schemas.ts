@@ -28,7 +28,9 @@ const proposal = v.strictObject({
 })
 /** A schema may have a mebibyte by default, and JSON escapes its quotes. */
 const PROPOSAL = { input: proposal, right: 'delegated', bodyBytesMax: 2 << 20 } as const
-const setting = v.optional(v.pipe(v.nullable(v.string()), v.description('null: inherit it.')))
+const setting = v.optional(
+  v.pipe(v.nullable(v.string()), v.description('null restores the inherited value.')),
+)
 
 interface StoredVersion extends Partial<Omit<v.InferOutput<typeof proposal>, 'schema'>> {
   readonly id: number
@@ -40,7 +42,7 @@ interface StoredVersion extends Partial<Omit<v.InferOutput<typeof proposal>, 'sc
 
 export const consoleSchemaRoutes = {
   'GET /subjects': route({
-    summary: 'Lists the subjects that the caller may see, with their latest versions.',
+    summary: 'Lists the subjects that the caller can see, with their latest versions.',
     input: v.strictObject({ ...LISTING, deleted: v.optional(v.boolean(), false) }),
     right: 'delegated',
     async serve({ deleted, ...listing }, call) {
@@ -60,7 +62,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'GET /subject': route({
-    summary: 'Returns the numbers of the versions of a subject, its compatibility level and its mode.',
+    summary: "Returns a subject's version numbers, compatibility level and mode.",
     input: v.strictObject({ subject }),
     right: 'delegated',
     async serve({ subject }, call) {
@@ -74,7 +76,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'GET /subject/version': route({
-    summary: 'Returns a schema, the versions to which it refers, and the first that refer to it.',
+    summary: 'Returns a schema, the versions it references, and the first versions that reference it.',
     input: v.strictObject({ subject, version }),
     right: 'delegated',
     async serve({ subject, version }, call) {
@@ -106,7 +108,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'POST /subject/check': route({
-    summary: 'Returns the reasons why the registry would refuse a schema as invalid or incompatible.',
+    summary: 'Returns the reasons why the registry would reject a schema as invalid or incompatible.',
     ...PROPOSAL,
     isSafe: true,
     async serve({ subject, ...definition }, call) {
@@ -117,7 +119,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'POST /subject/versions': route({
-    summary: 'Registers a schema, and returns its id.',
+    summary: 'Registers a schema and returns its ID.',
     ...PROPOSAL,
     async serve({ subject, ...definition }, call) {
       const place = urlPath`/subjects/${subject}/versions`
@@ -127,7 +129,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'PUT /subject/settings': route({
-    summary: 'Sets the compatibility level or the mode of a subject. Without one, it sets the default.',
+    summary: 'Sets the compatibility level or mode of a subject, or the default if no subject is given.',
     input: v.strictObject({ subject: v.optional(v.string(), ''), level: setting, mode: setting }),
     right: 'delegated',
     async serve({ subject, level, mode }, call) {
@@ -140,7 +142,7 @@ export const consoleSchemaRoutes = {
   }),
 
   'DELETE /subject': route({
-    summary: 'Deletes a subject or one version. Only what is soft-deleted can be deleted permanently.',
+    summary: 'Deletes a subject or one version. A permanent delete requires a soft delete first.',
     input: v.strictObject({
       subject,
       version: v.optional(version),

@@ -16,13 +16,13 @@ export function authenticateConsole(request: ConsoleCall['request'], auth: HostA
 
 export const sessionRoutes = {
   'GET /login': route({
-    summary: 'Returns how the caller can log in.',
+    summary: 'Returns the login methods available to the caller.',
     right: 'public',
     serve: (_, { host, request }) => host.auth.sessions.methodsFor(request.clientHost),
   }),
 
   'POST /login': route({
-    summary: 'Returns a bearer token for a name and password. All brokers accept it for eight hours.',
+    summary: 'Exchanges a username and password for a bearer token that all brokers accept for eight hours.',
     input: v.strictObject({ user: v.pipe(v.string(), v.nonEmpty()), password: v.string() }),
     right: 'public',
     isSafe: true,
@@ -34,7 +34,7 @@ export const sessionRoutes = {
       host.logger.limited(
         `console-login ${clientHost} ${login.user}`,
         fields,
-        'a user has logged in to the console',
+        'a user logged in to the console',
         'info',
       )
       return { token }
@@ -49,7 +49,7 @@ export const sessionRoutes = {
   }),
 
   'GET /session': route({
-    summary: 'Returns the caller, this broker, and the routes and services that it has.',
+    summary: 'Describes the caller, this broker, and the available routes and services.',
     right: 'filtered',
     serve: (_, { host, principal, pipeline }) => ({
       user: principal.user,

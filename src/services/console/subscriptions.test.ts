@@ -10,7 +10,7 @@ test('a subscription runs as its creator, who sees its secret only once and cann
       await console.createTopic('orders')
       const ann = console.as('ann')
       expect((await ann.call('POST /subscriptions', billing)).secret).toMatch(/^whsec_/)
-      await expect(ann.call('POST /subscriptions', billing)).rejects.toThrow('exists already')
+      await expect(ann.call('POST /subscriptions', billing)).rejects.toThrow('already exists')
       const { name } = billing
       const later = [
         await ann.call('GET /subscription', { name }),

@@ -20,7 +20,7 @@ const NAMED = { input: v.strictObject({ name }), right: 'delegated' } as const
 
 export const consoleSubscriptionRoutes = {
   'GET /subscriptions': route({
-    summary: 'Lists the subscriptions that the caller may see, with their states.',
+    summary: 'Lists the subscriptions that the caller can see, with their states.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, call) {
@@ -30,7 +30,7 @@ export const consoleSubscriptionRoutes = {
   }),
 
   'GET /mirrors': route({
-    summary: 'Lists the mirrors that the caller may see.',
+    summary: 'Lists the mirrors that the caller can see.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, call) {
@@ -46,14 +46,15 @@ export const consoleSubscriptionRoutes = {
   }),
 
   'GET /subscription/attempts': route({
-    summary: 'Returns the last attempts of a subscription, the newest first.',
+    summary: 'Returns the recent delivery attempts of a subscription, newest first.',
     ...NAMED,
     serve: ({ name }, call) =>
       ask<{ attempts: DescribedAttempt[] }>(call, 'GET', urlPath`/subscriptions/${name}/attempts`),
   }),
 
   'POST /subscriptions': route({
-    summary: 'Creates a subscription, and returns its secret. Unlike the bus, it replaces none.',
+    summary:
+      'Creates a subscription and returns its secret. Unlike the event bus API, it never replaces one.',
     input: v.strictObject({
       name,
       topics: v.array(v.string()),
@@ -67,14 +68,14 @@ export const consoleSubscriptionRoutes = {
     async serve({ name, ...spec }, call) {
       const place = urlPath`/subscriptions/${name}`
       if (await ask<object>(call, 'GET', place).catch(unlessMissing))
-        throw apiError(409, 'SUBSCRIPTION_EXISTS', `the subscription ${name} exists already`)
+        throw apiError(409, 'SUBSCRIPTION_EXISTS', `subscription ${name} already exists`)
       const { secret } = await ask<DescribedSubscription>(call, 'PUT', place, spec)
       return { secret }
     },
   }),
 
   'POST /subscription/action': route({
-    summary: 'Pauses or resumes a subscription, makes its retries due, or sends its dead letters again.',
+    summary: 'Pauses or resumes a subscription, runs its retries now, or redrives its dead letters.',
     input: v.strictObject({ name, action: v.picklist(['pause', 'resume', 'retry', 'redrive']) }),
     right: 'delegated',
     serve: ({ name, action }, call) =>
@@ -88,7 +89,7 @@ export const consoleSubscriptionRoutes = {
   }),
 
   'DELETE /subscription': route({
-    summary: 'Deletes a subscription with its waiting retries. Its dead letters stay.',
+    summary: 'Deletes a subscription and its pending retries. Its dead letters are kept.',
     ...NAMED,
     serve: ({ name }, call) => ask(call, 'DELETE', urlPath`/subscriptions/${name}`),
   }),

@@ -10,11 +10,11 @@ import { CreateRule, Name, NoAuthorizer, Permission, Resource, type Rule, RuleLi
 
 export default function Access() {
   return (
-    <Page title="Access" about="Who can log in, what each user may do, and how much.">
+    <Page title="Access" about="Manage users, ACLs and client quotas.">
       <Tabs
         tabs={{
           users: { title: 'Users', show: () => <Users /> },
-          rules: { title: 'Rules (ACLs)', show: () => <Rules /> },
+          rules: { title: 'ACLs', show: () => <Rules /> },
           quotas: { title: 'Quotas', show: () => <Quotas /> },
         }}
       />
@@ -27,7 +27,7 @@ function Users() {
   const users = useQuery('GET /users', listing)
   const create = async (values: Values) => {
     await change('POST /users', { name: values('name'), password: values('password') })
-    toast('The user is created.')
+    toast('User created.')
   }
   const actions = users.data && (
     <>
@@ -48,17 +48,17 @@ function Users() {
     </>
   )
   const empty = (
-    <Empty icon="groups" title={listing.filter ? 'No user matches' : 'No users yet'}>
-      This list has the users whose password the cluster stores. Those with a certificate or a token need no
-      entry.
+    <Empty icon="groups" title={listing.filter ? 'No matching users' : 'No users yet'}>
+      This list shows the SCRAM users stored in the cluster. Users who authenticate with a certificate or a
+      token do not need an entry.
     </Empty>
   )
   return (
     <>
       {users.data?.needsLogin === false && (
         <Notice>
-          No listener asks for a login, so every client is the user ANONYMOUS. Users take effect on a listener
-          with the protocol <code>SASL_SSL</code> or <code>SASL_PLAINTEXT</code>.
+          No listener requires authentication, so every client is the user ANONYMOUS. These users only apply
+          to listeners that use <code>SASL_SSL</code> or <code>SASL_PLAINTEXT</code>.
         </Notice>
       )}
       <Card title="Users" actions={actions}>
@@ -89,8 +89,8 @@ const USER_COLUMNS: Column<{ name: string; mechanisms: string[] }>[] = [
     cell: ({ mechanisms }) => <span class="muted">{mechanisms.join(', ')}</span>,
   },
   {
-    title: 'Rules',
-    cell: ({ name }) => <a href={href('access', { tab: 'rules', filter: `User:${name} ` })}>Show rules</a>,
+    title: 'ACLs',
+    cell: ({ name }) => <a href={href('access', { tab: 'rules', filter: `User:${name} ` })}>Show ACLs</a>,
   },
   { title: 'Actions', kind: 'actions', cell: ({ name }) => <UserActions name={name} /> },
 ]
@@ -98,15 +98,15 @@ const USER_COLUMNS: Column<{ name: string; mechanisms: string[] }>[] = [
 function UserActions({ name }: { name: string }) {
   const replace = async (values: Values) => {
     await change('POST /users', { name, password: values('password'), replace: true })
-    toast('The password is set.')
+    toast('Password updated.')
   }
   return (
     <>
       <DialogButton
         label="Set password"
-        name={`Set password of ${name}`}
+        name={`Set password for ${name}`}
         kind="quiet"
-        title={`Set the password of ${name}`}
+        title={`Set the password for ${name}`}
         submit="Set"
         onSubmit={replace}
       >
@@ -122,8 +122,8 @@ function UserActions({ name }: { name: string }) {
         onSubmit={() => change('DELETE /users', { name })}
       >
         <p>
-          The user loses its open connections. Its rules and quotas stay, and apply to a new user of this
-          name.
+          The user’s open connections are closed. Its ACLs and quotas are kept, and will apply to any new user
+          with the same name.
         </p>
       </DialogButton>
     </>
@@ -143,23 +143,23 @@ function Rules() {
   const rules = useQuery('GET /acls', listing)
   const actions = rules.data?.hasAuthorizer && (
     <>
-      <Filter label="Filter rules" />
+      <Filter label="Filter ACLs" />
       <CreateRule />
     </>
   )
   const empty = (
-    <Empty icon="access" title={listing.filter ? 'No rule matches' : 'No rules yet'}>
-      A producer needs WRITE on its topic. A consumer needs READ on its topic and on its group.{' '}
-      <a href={href('refusals')}>Refusals</a> shows what clients lack.
+    <Empty icon="access" title={listing.filter ? 'No matching ACLs' : 'No ACLs yet'}>
+      A producer requires WRITE on its topic. A consumer requires READ on its topic and its group.{' '}
+      <a href={href('refusals')}>Denied requests</a> shows which permissions your clients are missing.
     </Empty>
   )
   return (
-    <Card title="Rules" actions={actions}>
+    <Card title="ACLs" actions={actions}>
       <Loaded query={rules}>
         {({ rows, total, hasAuthorizer }) => (
           <>
             <Table
-              label="Rules"
+              label="ACLs"
               rows={rows}
               keyOf={rule => JSON.stringify(rule)}
               columns={RULE_COLUMNS}
@@ -179,9 +179,8 @@ const RULE_COLUMNS: Column<Rule>[] = [
   { title: 'Operation', cell: ({ operation }) => <code>{operation}</code> },
   { title: 'Resource', kind: 'wide', cell: rule => <Resource {...rule} /> },
   {
-    title: 'From',
-    cell: ({ host }) =>
-      host === '*' ? <span class="muted">anywhere</span> : <code class="clip">{host}</code>,
+    title: 'Host',
+    cell: ({ host }) => (host === '*' ? <span class="muted">any</span> : <code class="clip">{host}</code>),
   },
   {
     title: 'Actions',
@@ -191,12 +190,12 @@ const RULE_COLUMNS: Column<Rule>[] = [
         label="Delete"
         name={`Delete ${rule.operation} on ${rule.name} for ${rule.principal}`}
         kind="quiet"
-        title="Delete this rule?"
+        title="Delete this ACL?"
         submit="Delete"
         onSubmit={() => change('DELETE /acls', rule)}
       >
         <RuleLine rule={rule} />
-        <p>The change applies at once, also to open connections.</p>
+        <p>The change takes effect immediately, including on open connections.</p>
       </DialogButton>
     ),
   },

@@ -16,14 +16,14 @@ const BYTES = { unit: 'Bytes per second', format: (value: number) => `${formatBy
 const KINDS = new Map([
   ['producer_byte_rate', BYTES],
   ['consumer_byte_rate', BYTES],
-  ['request_percentage', { unit: "Percent of a broker's time", format: (value: number) => `${value} %` }],
+  ['request_percentage', { unit: 'Percentage of broker time', format: (value: number) => `${value} %` }],
   ['controller_mutation_rate', { unit: 'Partitions created or deleted per second', format: perSecond }],
   ['connection_creation_rate', { unit: 'New connections per second', format: perSecond }],
 ])
 const TYPES = new Map([
   ['user', 'User'],
-  ['client-id', 'Client id'],
-  ['ip', 'Address'],
+  ['client-id', 'Client ID'],
+  ['ip', 'IP address'],
 ] as const)
 
 export function Quotas() {
@@ -45,9 +45,9 @@ export function Quotas() {
     </>
   )
   const empty = (
-    <Empty icon="clients" title={listing.filter ? 'No quota matches' : 'No quotas'}>
-      A quota limits how fast a user or a client id may write or read. A broker slows down a client that
-      exceeds it.
+    <Empty icon="clients" title={listing.filter ? 'No matching quotas' : 'No quotas'}>
+      A quota limits how fast a user or client ID can produce or consume. Brokers throttle clients that exceed
+      it.
     </Empty>
   )
   return (
@@ -74,9 +74,9 @@ async function set(values: Values): Promise<void> {
   const entity = [...TYPES.keys()]
     .filter(type => values(type) !== '')
     .map(type => ({ type, name: values(type) === '*' ? null : values(type) }))
-  if (entity.length === 0) throw new Error('Name a user, a client id, or both.')
+  if (entity.length === 0) throw new Error('Enter a user, a client ID or both.')
   await change('PUT /quotas', { entity, key: values('key'), value: Number(values('value')) })
-  toast('The quota is set.')
+  toast('Quota saved.')
 }
 
 function QuotaFields() {
@@ -100,7 +100,7 @@ function QuotaFields() {
             </Field>
           ))}
       </div>
-      <Field label={KINDS.get(key)!.unit} hint="Each broker counts for itself.">
+      <Field label={KINDS.get(key)!.unit} hint="The limit applies to each broker separately.">
         <input name="value" type="number" min="0" step="any" required />
       </Field>
     </>
@@ -130,7 +130,7 @@ const COLUMNS: Column<Quota>[] = [
   { title: 'Applies to', kind: 'wide', cell: quota => <Whom {...quota} /> },
   { title: 'Quota', cell: ({ key }) => <code>{key}</code> },
   {
-    title: 'Limit on each broker',
+    title: 'Limit per broker',
     kind: 'number',
     cell: ({ key, value }) => KINDS.get(key)?.format(value) ?? value,
   },
@@ -147,7 +147,7 @@ const COLUMNS: Column<Quota>[] = [
         onSubmit={() => change('PUT /quotas', { entity: entity as Entity, key, value: null })}
       >
         <p>
-          <code>{key}</code> of <Whom entity={entity} />
+          <code>{key}</code> for <Whom entity={entity} />
         </p>
       </DialogButton>
     ),

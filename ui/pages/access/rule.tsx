@@ -1,4 +1,4 @@
-/** Shows an access rule, and asks for a new one. The pages Access and Refusals share these parts. */
+/** Shows an access rule, and asks for a new one. The pages Access and Denied requests share these parts. */
 import { useState } from 'preact/hooks'
 import { change, type Output } from '../../data/api.ts'
 import { DialogButton, Field, toast, type Values } from '../../parts/forms.tsx'
@@ -49,11 +49,11 @@ export function Resource(props: {
   const { resourceType, name, patternType } = props
   const type = wordOf(resourceType)
   if (resourceType === 'CLUSTER' && name === CLUSTER_NAME) return <>the cluster</>
-  if (name === null) return <em>a {type} that you may not see</em>
+  if (name === null) return <em>a {type} that you are not authorized to see</em>
   if (patternType === 'LITERAL' && name === '*') return <em>every {type}</em>
   return (
     <>
-      {patternType === 'PREFIXED' ? `every ${type} that begins with` : type} <Name>{name}</Name>
+      {patternType === 'PREFIXED' ? `every ${type} with the prefix` : type} <Name>{name}</Name>
     </>
   )
 }
@@ -89,10 +89,10 @@ export function ResourceTypes() {
 
 export function NoAuthorizer({ icon }: { icon: 'access' | 'refusals' }) {
   return (
-    <Empty icon={icon} title="Everyone may do everything">
+    <Empty icon={icon} title="Authorization is disabled">
       <p>
-        This broker checks no access rules. To switch them on, first set up logins, or you lock everybody out.
-        Then start every broker with these settings:
+        This broker does not check ACLs, so every client has full access. Set up authentication first, or you
+        will lock everyone out. Then start every broker with these settings:
       </p>
       <Code>
         {
@@ -119,13 +119,13 @@ export function CreateRule({ draft, name }: { draft?: Draft; name?: string }) {
       name: resourceType === 'CLUSTER' ? CLUSTER_NAME : values('name'),
       operations,
     })
-    toast(operations.length === 1 ? 'The rule is created.' : `${operations.length} rules are created.`)
+    toast(operations.length === 1 ? 'ACL created.' : `${operations.length} ACLs created.`)
   }
   const look = draft
     ? { label: 'Allow…', name }
-    : ({ label: 'Create rule', icon: 'plus', kind: 'primary' } as const)
+    : ({ label: 'Create ACL', icon: 'plus', kind: 'primary' } as const)
   return (
-    <DialogButton {...look} title="Create a rule" submit="Create" onSubmit={create}>
+    <DialogButton {...look} title="Create an ACL" submit="Create" onSubmit={create}>
       <RuleFields {...draft} />
     </DialogButton>
   )
@@ -136,13 +136,13 @@ function RuleFields(draft: Draft) {
   return (
     <>
       <div class="fields">
-        <Field label="Permission" hint="Deny beats allow.">
+        <Field label="Permission" hint="Deny takes precedence over Allow.">
           <select name="permission">
             <option value="ALLOW">Allow</option>
             <option value="DENY">Deny</option>
           </select>
         </Field>
-        <Field label="User" hint="* means everyone.">
+        <Field label="User" hint="* matches every user.">
           <input
             name="user"
             required
@@ -164,7 +164,7 @@ function RuleFields(draft: Draft) {
             label="Name"
             hint={
               <label>
-                <input type="checkbox" name="isPrefix" /> This is a prefix
+                <input type="checkbox" name="isPrefix" /> Match as a prefix
               </label>
             }
           >
@@ -187,8 +187,8 @@ function RuleFields(draft: Draft) {
           </label>
         ))}
       </fieldset>
-      <Field label="Only from" hint="An address, or a range such as 10.0.0.0/8.">
-        <input name="host" autocomplete="off" placeholder="anywhere" />
+      <Field label="Host" hint="An IP address, or a CIDR range such as 10.0.0.0/8.">
+        <input name="host" autocomplete="off" placeholder="any" />
       </Field>
     </>
   )

@@ -41,7 +41,7 @@ export default function Bucket() {
                 rows={[...prefixes.map(key => ({ key })), ...objects]}
                 columns={columnsOf(prefix.lastIndexOf('/') + 1)}
                 keyOf={row => row.key}
-                empty={<Empty icon="buckets" title="No objects here" />}
+                empty={<Empty icon="buckets" title="No objects" />}
               />
               {(after || last) && (
                 <footer class="pager">

@@ -17,7 +17,7 @@ const COLUMNS: Column<Output<'GET /buckets'>['rows'][number]>[] = [
   },
   { title: 'Versioning', isMinor: true, cell: ({ summary }) => summary?.configuration?.versioning ?? '–' },
   {
-    title: 'Notifications to',
+    title: 'Notification topics',
     kind: 'wide',
     isMinor: true,
     cell: ({ summary }) => summary?.configuration?.notifiedTopics.join(', ') || '–',
@@ -30,12 +30,12 @@ export default function Buckets() {
   const listing = useListing()
   const query = useLive('GET /buckets', listing, 5_000)
   const empty = (
-    <Empty icon="buckets" title={listing.filter ? 'No bucket has this name' : 'No buckets yet'}>
-      Any client of S3 can create one, such as <code>aws s3 mb s3://uploads</code>.
+    <Empty icon="buckets" title={listing.filter ? 'No matching buckets' : 'No buckets yet'}>
+      Create one with any S3 client, for example <code>aws s3 mb s3://uploads</code>.
     </Empty>
   )
   return (
-    <Page title="Buckets" about="The objects that clients of S3 have stored. Sizes are those of one replica.">
+    <Page title="Buckets" about="Objects stored through the S3 API. Sizes are per replica.">
       <Loaded query={query}>
         {({ rows, total }) => (
           <Card title={plural(total, 'bucket')} actions={<Filter label="Filter buckets" />}>

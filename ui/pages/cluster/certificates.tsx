@@ -22,7 +22,10 @@ const COLUMNS: Column<Row>[] = [
   { title: 'Broker', cell: ({ nodeId }) => <strong>{nodeId}</strong> },
   { title: 'Source', cell: ({ source }) => source },
   { title: 'Used by', cell: ({ listeners, ports }) => [...listeners, ...ports].join(', ') || '–' },
-  { title: 'Ends', cell: ({ endsAt }) => (endsAt ? formatTime(endsAt) : <Badge tone="bad">Missing</Badge>) },
+  {
+    title: 'Expires',
+    cell: ({ endsAt }) => (endsAt ? formatTime(endsAt) : <Badge tone="bad">Missing</Badge>),
+  },
   {
     title: 'Renewal',
     cell: one => (one.isOverdue ? <Badge tone="bad">Overdue</Badge> : formatTime(one.renewAt)),
@@ -31,6 +34,7 @@ const COLUMNS: Column<Row>[] = [
     title: 'Problem',
     kind: 'wide',
     cell: ({ problem, leftOut = {} }) =>
-      problem ?? (Object.keys(leftOut).length > 0 ? `It lacks ${Object.keys(leftOut).join(', ')}` : '–'),
+      problem ??
+      (Object.keys(leftOut).length > 0 ? `Does not cover ${Object.keys(leftOut).join(', ')}` : '–'),
   },
 ]

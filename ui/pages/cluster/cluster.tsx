@@ -21,8 +21,8 @@ export default function Cluster() {
     <>
       <DialogButton label="Elect leaders" title="Elect the preferred leaders" submit="Elect" onSubmit={elect}>
         <p>
-          The first replica of each partition takes over as its leader, if it is in sync. No record is lost,
-          and clients follow by themselves.
+          Moves the leadership of each partition to its first replica, if that replica is in sync. No records
+          are lost, and clients switch to the new leaders automatically.
         </p>
       </DialogButton>
       <MovePartition />
@@ -33,7 +33,7 @@ export default function Cluster() {
       <Tabs
         tabs={{
           brokers: { title: 'Brokers', show: () => <Brokers /> },
-          moves: { title: 'Moves', show: () => <Moves /> },
+          moves: { title: 'Reassignments', show: () => <Moves /> },
           transactions: { title: 'Transactions', show: () => <Transactions /> },
           settings: { title: 'Settings', show: () => <Settings /> },
         }}
@@ -45,11 +45,10 @@ export default function Cluster() {
 async function elect(): Promise<void> {
   const { elected, failed, failures } = await change('POST /elections', {})
   const done = `${plural(elected, 'partition has', 'partitions have')} a new leader.`
-  if (failed === 0) return toast(elected === 0 ? 'All preferred leaders lead already.' : done)
+  if (failed === 0)
+    return toast(elected === 0 ? 'Every partition is already led by its preferred leader.' : done)
   const { topic, partition, message } = failures[0]!
-  throw new Error(
-    `${done} For ${formatCount(failed)}, the election failed. ${topic}-${partition}: ${message}`,
-  )
+  throw new Error(`${done} The election failed for ${formatCount(failed)}. ${topic}-${partition}: ${message}`)
 }
 
 function Brokers() {
@@ -67,7 +66,7 @@ function Brokers() {
             <Stats
               items={[
                 {
-                  label: 'Brokers that answer',
+                  label: 'Brokers responding',
                   value: `${answering} of ${brokers.length}`,
                   tone: answering < brokers.length ? 'bad' : undefined,
                 },
@@ -76,7 +75,7 @@ function Brokers() {
                   value: controller === undefined ? 'None' : `Broker ${controller}`,
                   tone: controller === undefined ? 'bad' : undefined,
                 },
-                { label: 'Moving partitions', value: formatCount(movingCount) },
+                { label: 'Partitions moving', value: formatCount(movingCount) },
                 {
                   label: 'Version',
                   value: versions.length > 1 ? 'Mixed' : (versions[0] ?? '–'),
@@ -105,7 +104,7 @@ function Brokers() {
   )
 }
 
-const SILENCES = { down: 'Unreachable', timeout: 'Not answering', level: 'Unknown', failed: 'Unknown' }
+const SILENCES = { down: 'Unreachable', timeout: 'Not responding', level: 'Unknown', failed: 'Unknown' }
 
 const BROKER_COLUMNS: Column<Broker>[] = [
   { title: 'Broker', cell: ({ nodeId }) => <strong>{nodeId}</strong> },
@@ -117,14 +116,14 @@ const BROKER_COLUMNS: Column<Broker>[] = [
         {silent ? <Badge tone="bad">{SILENCES[silent.silence]}</Badge> : <Badge tone="good">Running</Badge>}
         {silent && SILENCES[silent.silence] === 'Unknown' && <span class="muted">{silent.message}</span>}
         {state?.isController && <Badge tone="accent">Controller</Badge>}
-        {registration?.isDrained && <Badge tone="warn">Being emptied</Badge>}
+        {registration?.isDrained && <Badge tone="warn">Draining</Badge>}
       </span>
     ),
   },
   { title: 'Address', cell: ({ registration }) => <code>{registration?.addresses.join(', ') || '–'}</code> },
   { title: 'Rack', cell: ({ registration }) => registration?.rack ?? '–' },
   { title: 'Version', cell: ({ state }) => state?.version ?? '–' },
-  { title: 'Leads', kind: 'number', cell: ({ state }) => formatCount(state?.leaders) },
+  { title: 'Leaders', kind: 'number', cell: ({ state }) => formatCount(state?.leaders) },
   {
     title: 'Replicas',
     kind: 'number',
@@ -158,7 +157,7 @@ const DIR_COLUMNS: Column<LogDir>[] = [
   { title: 'Replicas', kind: 'number', cell: ({ replicas }) => formatCount(replicas) },
   { title: 'Size', kind: 'number', cell: ({ bytes }) => formatBytes(bytes) },
   {
-    title: 'Disk in use',
+    title: 'Disk usage',
     cell: ({ freeBytes: free, totalBytes: total }) =>
       free === null || !total ? (
         '–'
@@ -183,7 +182,7 @@ function Settings() {
     <>
       <div class="row">
         <label class="row">
-          Settings of
+          Settings for
           <select
             value={broker}
             onChange={event => setParameters({ broker: event.currentTarget.value, skip: '' })}
@@ -215,7 +214,7 @@ function AddSetting() {
       submit="Set"
       onSubmit={set}
     >
-      <Field label="Setting" hint="It applies at once, unless a broker has a value of its own.">
+      <Field label="Setting" hint="Takes effect immediately on every broker that does not override it.">
         <input name="setting" required autocomplete="off" placeholder="loggerhead.balance.mode" />
       </Field>
       <Field label="Value">

@@ -9,11 +9,16 @@ import type { Broker } from './cluster.tsx'
 /** Each state has a sign too, for those who cannot tell the colours apart. */
 const STATES = {
   alive: { tone: 'good', sign: '✓', word: 'alive', text: 'alive' },
-  relayed: { tone: 'warn', sign: '~', word: 'cut off', text: 'alive, but only others reach it' },
-  suspect: { tone: 'warn', sign: '?', word: 'suspect', text: 'suspect: it has missed a probe' },
+  relayed: {
+    tone: 'warn',
+    sign: '~',
+    word: 'cut off',
+    text: 'alive, but reachable only through other brokers',
+  },
+  suspect: { tone: 'warn', sign: '?', word: 'suspect', text: 'suspect: missed a probe' },
   dead: { tone: 'bad', sign: '✕', word: 'dead', text: 'dead' },
-  left: { tone: 'plain', sign: '–', word: 'left', text: 'left: it has stopped on purpose' },
-  silent: { tone: 'cluster-silent', sign: '', word: '', text: 'unknown: the observer does not answer' },
+  left: { tone: 'plain', sign: '–', word: 'left', text: 'left: shut down cleanly' },
+  silent: { tone: 'cluster-silent', sign: '', word: '', text: 'unknown: the observer is not responding' },
 }
 type State = keyof typeof STATES
 
@@ -40,14 +45,14 @@ export function Gossip({ brokers }: { brokers: readonly Broker[] }) {
     .slice(0, BROKERS_MAX)
     .sort((a, b) => a.nodeId - b.nodeId)
   const hasWords = shown.length <= WORDS_UP_TO
-  const about = `Each row is what one broker believes about the others, by gossip and by its own links.`
-  const part = shown.length < brokers.length ? ` It shows ${shown.length} of ${brokers.length} brokers.` : ''
+  const about = 'Each row shows how one broker sees the others, based on gossip and its own connections.'
+  const part = shown.length < brokers.length ? ` Showing ${shown.length} of ${brokers.length} brokers.` : ''
   return (
-    <Card title="Who sees whom" about={about + part}>
+    <Card title="Broker connectivity" about={about + part}>
       <div class="cluster-gossip">
         {/* biome-ignore lint/a11y/noNoninteractiveTabindex: users of a keyboard must be able to scroll it */}
         <div class="cluster-scroll" tabIndex={0}>
-          <table class={`cluster-matrix ${hasWords ? 'cluster-words' : ''}`} aria-label="Who sees whom">
+          <table class={`cluster-matrix ${hasWords ? 'cluster-words' : ''}`} aria-label="Broker connectivity">
             <tr>
               <td />
               {shown.map(({ nodeId }) => (
@@ -102,8 +107,8 @@ function Findings({ brokers, doubted }: { brokers: readonly Broker[]; doubted: r
     return (
       <strong>
         {observers.length === brokers.length
-          ? 'Every broker sees every other one.'
-          : 'No broker that answers doubts another one.'}
+          ? 'All brokers can reach each other.'
+          : 'None of the responding brokers reports a problem.'}
       </strong>
     )
   const opinionsOf = (nodeId: number) => {
@@ -122,7 +127,7 @@ function Findings({ brokers, doubted }: { brokers: readonly Broker[]; doubted: r
         </p>
       ))}
       {doubted.length > FINDINGS_MAX && (
-        <p>Others doubt {plural(doubted.length - FINDINGS_MAX, 'more broker')}.</p>
+        <p>Problems are also reported for {plural(doubted.length - FINDINGS_MAX, 'more broker')}.</p>
       )}
     </div>
   )

@@ -15,26 +15,27 @@ type Planned = All['planned'][number]
 type Move = Omit<Planned, 'reason'>
 
 const REASONS: Readonly<Record<Planned['reason'], string>> = {
-  drained: 'One of its brokers is being emptied.',
-  away: 'One of its brokers has been away for a long time.',
-  factor: 'It has fewer replicas than the rest of its topic.',
+  drained: 'One of its brokers is being drained.',
+  away: 'One of its brokers has been offline for a long time.',
+  factor: 'It has fewer replicas than the topic’s other partitions.',
   spread: 'Its replicas share a host or a rack.',
-  disk: 'The disk of one of its brokers is over 80 % full.',
-  replicas: 'The brokers have unequal numbers of replicas.',
-  leaders: 'The brokers lead unequal numbers of partitions.',
-  retreat: 'An earlier move is given up, because its target is away or full.',
+  disk: 'A disk on one of its brokers is over 80 % full.',
+  replicas: 'Replicas are unevenly distributed across the brokers.',
+  leaders: 'Leaders are unevenly distributed across the brokers.',
+  retreat: 'An earlier move is being cancelled because its target is offline or full.',
 }
 
 const MODES = {
-  all: 'The balancer evens out replicas and leaders, and replaces those of lost brokers.',
+  all: 'The balancer distributes replicas and leaders evenly, and replaces the replicas of lost brokers.',
   leaders:
-    'With loggerhead.balance.mode=leaders, the balancer moves replicas only from brokers that are being emptied.',
-  off: 'With loggerhead.balance.mode=off, the balancer moves replicas only from brokers that are being emptied.',
+    'With loggerhead.balance.mode=leaders, the balancer only moves replicas off brokers that are being ' +
+    'drained.',
+  off: 'With loggerhead.balance.mode=off, the balancer only moves replicas off draining brokers.',
 }
 
 const keyOf = ({ topic, partition, at }: Move & { at?: number }) => `${topic} ${partition} ${at}`
 const firstOf = (rows: readonly unknown[], count: number) =>
-  count > rows.length ? ` These are the first ${rows.length} of ${formatCount(count)}.` : ''
+  count > rows.length ? ` Showing the first ${rows.length} of ${formatCount(count)}.` : ''
 
 export function Moves() {
   return (
@@ -44,15 +45,18 @@ export function Moves() {
           <>
             <SilentBrokers silent={silent} />
             <Card
-              title="Running"
-              about={`An old replica goes only after the new one is in sync.${firstOf(running, runningCount)}`}
+              title="In progress"
+              about={
+                'The old replica is removed only after the new one is in ' +
+                `sync.${firstOf(running, runningCount)}`
+              }
             >
               <Table
-                label="Running moves"
+                label="Moves in progress"
                 rows={running}
                 keyOf={keyOf}
                 columns={RUNNING}
-                empty={<p>No partition is moving.</p>}
+                empty={<p>No partitions are moving.</p>}
               />
             </Card>
             <Card
@@ -64,27 +68,24 @@ export function Moves() {
                 rows={planned}
                 keyOf={keyOf}
                 columns={[PARTITION, REPLICAS, REASON]}
-                empty={<p>No move is waiting.</p>}
+                empty={<p>No moves are planned.</p>}
               />
             </Card>
-            <Card
-              title="Recent moves of the balancer"
-              about={`Recorded since ${formatTime(balancer.since)}.`}
-            >
+            <Card title="Recent balancer moves" about={`Showing moves since ${formatTime(balancer.since)}.`}>
               <Table
                 label="Recent moves"
                 rows={recent}
                 keyOf={keyOf}
                 columns={RECENT}
-                empty={<p>It has moved nothing.</p>}
+                empty={<p>The balancer has not moved any partitions.</p>}
               />
             </Card>
           </>
         ) : (
           <Card>
-            <Empty icon="cluster" title="This broker runs alone">
-              In a cluster, the balancer moves partitions to new brokers and away from lost ones, and says
-              here why. Try it with <code>loggerhead start --nodes 3</code>.
+            <Empty icon="cluster" title="This is a single broker">
+              In a cluster, the balancer moves partitions onto new brokers and off lost ones, and this page
+              explains each move. To try it, run <code>loggerhead start --nodes 3</code>.
             </Empty>
           </Card>
         )
@@ -137,7 +138,7 @@ const RECENT: Column<All['recent'][number]>[] = [
   PARTITION,
   REPLICAS,
   REASON,
-  { title: 'Begun', cell: ({ at }) => formatTime(at) },
+  { title: 'Started', cell: ({ at }) => formatTime(at) },
 ]
 const RUNNING: Column<All['running'][number]>[] = [
   PARTITION,
@@ -147,8 +148,8 @@ const RUNNING: Column<All['running'][number]>[] = [
     kind: 'wide',
     cell: ({ reason, isByBalancer, from, to }) => {
       if (reason) return REASONS[reason]
-      if (from.join() === to.join()) return 'A lost or damaged replica is being replaced.'
-      return isByBalancer ? 'An earlier controller has begun it.' : 'It was requested.'
+      if (from.join() === to.join()) return 'A lost or corrupt replica is being replaced.'
+      return isByBalancer ? 'Started by a previous controller.' : 'Requested by a user.'
     },
   },
   {
@@ -162,14 +163,14 @@ const RUNNING: Column<All['running'][number]>[] = [
     kind: 'actions',
     cell: ({ topic, partition, from }) => (
       <DialogButton
-        label="Undo"
-        name={`Undo the move of ${topic}-${partition}`}
+        label="Cancel move"
+        name={`Cancel the move of ${topic}-${partition}`}
         kind="quiet"
-        title={`Undo the move of ${topic}-${partition}?`}
-        submit="Undo"
+        title={`Cancel the move of ${topic}-${partition}?`}
+        submit="Cancel the move"
         onSubmit={() => change('POST /moves', { topic, partition, brokers: null })}
       >
-        <p>The partition returns to the brokers {from.join(', ')}.</p>
+        <p>The partition returns to brokers {from.join(', ')}.</p>
       </DialogButton>
     ),
   },
@@ -179,7 +180,7 @@ export function MovePartition() {
   const move = async (values: Values) => {
     const brokers = values('brokers').match(/\d+/g)?.map(Number) ?? []
     await change('POST /moves', { topic: values('topic'), partition: Number(values('partition')), brokers })
-    toast('The move has begun.')
+    toast('Move started.')
     setParameters({ tab: 'moves', filter: '', skip: '' })
   }
   return (
@@ -231,15 +232,15 @@ function MoveFields() {
       <p class="cluster-move muted" role="status">
         {now ? (
           <>
-            It is on <Chips ids={now.replicas} />
+            Current replicas: <Chips ids={now.replicas} />
           </>
         ) : (
-          (error?.message ?? 'Name a topic to see where the partition is.')
+          (error?.message ?? 'Enter a topic to see the partition’s current replicas.')
         )}
       </p>
       <Field
-        label="New brokers"
-        hint="The preferred leader comes first. The balancer then leaves this partition alone."
+        label="New replicas"
+        hint="Broker IDs, with the preferred leader first. The balancer will no longer move this partition."
       >
         <input
           name="brokers"
@@ -252,7 +253,7 @@ function MoveFields() {
       </Field>
       {now && count > 0 && count < now.replicas.length && (
         <Notice tone="warn">
-          This lowers the number of replicas from {now.replicas.length} to {count}.
+          This reduces the number of replicas from {now.replicas.length} to {count}.
         </Notice>
       )}
     </>

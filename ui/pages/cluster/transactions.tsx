@@ -12,8 +12,8 @@ export function Transactions() {
   const listing = useListing()
   const transactions = useLive('GET /transactions', listing)
   const empty = (
-    <Empty icon="check" title={listing.filter ? 'No open transaction matches' : 'No transaction is open'}>
-      A transaction appears here from its first record until its producer commits or aborts it.
+    <Empty icon="check" title={listing.filter ? 'No matching transactions' : 'No open transactions'}>
+      A transaction is listed here from its first record until the producer commits or aborts it.
     </Empty>
   )
   return (
@@ -21,7 +21,7 @@ export function Transactions() {
       <SilentBrokers silent={transactions.data?.silent ?? []} />
       <Card
         title="Open transactions"
-        about="Consumers with read_committed wait at the first record of an open transaction."
+        about="Consumers that use read_committed cannot read past the first record of an open transaction."
         actions={<Filter label="Filter transactions" />}
       >
         <Loaded query={transactions}>
@@ -45,7 +45,7 @@ export function Transactions() {
 
 const COLUMNS: Column<Transaction>[] = [
   {
-    title: 'Transactional id',
+    title: 'Transactional ID',
     cell: ({ transactionalId }) => <strong class="clip">{transactionalId}</strong>,
   },
   {

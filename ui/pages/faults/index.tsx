@@ -27,7 +27,7 @@ export default function FaultsPage() {
   return (
     <Page
       title="Faults"
-      about="Break things on purpose, and see how your clients cope. Each fault ends after five minutes."
+      about="Inject failures to test how your clients handle them. Each fault expires after five minutes."
     >
       <Loaded query={useQuery('GET /faults/choices', {})}>
         {choices => (
@@ -49,8 +49,8 @@ export default function FaultsPage() {
 function Brokers({ brokers }: Pick<Faults, 'brokers'>) {
   const about = (
     <>
-      A killed broker closes its connections, and a frozen one keeps them and says nothing. Watch the election
-      on the page <a href={href('raft')}>Raft</a>.
+      A killed broker closes its connections. A frozen broker keeps them open but stops responding. Watch the
+      resulting election on the <a href={href('raft')}>Raft page</a>.
     </>
   )
   return (
@@ -74,13 +74,13 @@ function noteOn({ nodeId, state, endsAt, actions, consolePort }: Faults['brokers
   if (endsAt !== undefined)
     return (
       <>
-        Comes back in <Countdown to={endsAt} />
+        Returns in <Countdown to={endsAt} />
       </>
     )
-  if (state === 'down') return 'Stopped by the program'
-  if (state === 'starting') return 'Catches up with the others'
-  if (actions.length === 0) return 'The last one must keep running'
-  return nodeId === session.value!.nodeId ? 'Serves this page' : `Has a console on port ${consolePort}`
+  if (state === 'down') return 'Stopped by your program'
+  if (state === 'starting') return 'Catching up'
+  if (actions.length === 0) return 'The last broker must keep running'
+  return nodeId === session.value!.nodeId ? 'Serving this page' : `Console on port ${consolePort}`
 }
 
 function FaultList({ faults, brokerCount }: Pick<Faults, 'faults'> & { brokerCount: number }) {
@@ -94,7 +94,7 @@ function FaultList({ faults, brokerCount }: Pick<Faults, 'faults'> & { brokerCou
     ...(brokerCount > 1 ? [brokers] : []),
     { title: 'Hits', kind: 'number', cell: ({ hits }) => formatCount(hits) },
     {
-      title: 'Ends in',
+      title: 'Expires in',
       kind: 'number',
       cell: ({ isActive, endsAt }) => (isActive ? <Countdown to={endsAt} /> : <Badge>Ended</Badge>),
     },
@@ -112,18 +112,18 @@ function FaultList({ faults, brokerCount }: Pick<Faults, 'faults'> & { brokerCou
     },
   ]
   const empty = (
-    <Empty icon="faults" title="No request has a fault">
-      Inject one above. This list then counts the requests that it hits.
+    <Empty icon="faults" title="No request faults">
+      Inject a fault above. It is listed here with the number of requests it has affected.
     </Empty>
   )
   return (
     <Card
       title="Injected faults"
-      about="They spare the console's own requests, so the other pages keep working."
+      about="Faults do not affect the console’s own requests, so the other pages keep working."
     >
       <Table label="Injected faults" rows={faults} columns={columns} keyOf={({ id }) => id} empty={empty} />
       {shown && (
-        <Dialog title="The same fault in a test" isWide onClose={() => show(undefined)}>
+        <Dialog title="Inject this fault in a test" isWide onClose={() => show(undefined)}>
           <Code>{codeOf(shown, brokerCount > 1 ? shown.brokers : undefined)}</Code>
         </Dialog>
       )}

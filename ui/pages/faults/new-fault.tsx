@@ -26,16 +26,16 @@ const DEFAULTS = {
   broker: '',
 }
 
-const KINDS = { error: 'An error', delay: 'A delay', disconnect: 'A disconnect' }
-const MOMENTS = { before: 'Before it is handled', after: 'After it is handled' }
+const KINDS = { error: 'Error', delay: 'Delay', disconnect: 'Disconnect' }
+const MOMENTS = { before: 'Before handling', after: 'After handling' }
 
 const PRESETS: Record<string, Partial<Fields>> = {
-  'The leader has moved': {},
-  'Too few replicas': { error: 'NOT_ENOUGH_REPLICAS' },
-  'A lost acknowledgement': { kind: 'disconnect', when: 'after', times: '1' },
-  'Slow reads': { api: 'Fetch', kind: 'delay' },
-  'A rebalance': { api: 'Heartbeat', error: 'REBALANCE_IN_PROGRESS', times: '1' },
-  'Commits fail': { api: 'OffsetCommit', error: 'COORDINATOR_NOT_AVAILABLE' },
+  'Leader moved': {},
+  'Not enough replicas': { error: 'NOT_ENOUGH_REPLICAS' },
+  'Lost acknowledgement': { kind: 'disconnect', when: 'after', times: '1' },
+  'Slow fetches': { api: 'Fetch', kind: 'delay' },
+  Rebalance: { api: 'Heartbeat', error: 'REBALANCE_IN_PROGRESS', times: '1' },
+  'Failing commits': { api: 'OffsetCommit', error: 'COORDINATOR_NOT_AVAILABLE' },
 }
 
 function fieldsOf(parameters: Parameters): Fields {
@@ -71,7 +71,7 @@ export function NewFault({ choices }: { choices: Choices }) {
   const [spec, broker] = [specOf(fields), numberOf(fields.broker)]
   const inject = async () => {
     const { missed } = await change('POST /faults', { ...spec, broker })
-    if (missed.length > 0) toast(`Only some brokers have the fault. ${missed.join(' ')}`, 'bad')
+    if (missed.length > 0) toast(`The fault was injected on only some brokers. ${missed.join(' ')}`, 'bad')
   }
   const submit = (event: Event) => {
     event.preventDefault()
@@ -79,7 +79,7 @@ export function NewFault({ choices }: { choices: Choices }) {
   }
   const targets = broker === undefined ? choices.brokers : [broker]
   return (
-    <Card title="New fault" about="Begin with a common one, or choose any request and any error.">
+    <Card title="New fault" about="Start from a preset, or choose any request and error.">
       <Presets fields={fields} />
       <form class="fault-form" onSubmit={submit}>
         <EffectFields fields={fields} choices={choices} />
@@ -176,10 +176,10 @@ function ScopeFields({ fields, choices }: { fields: Fields; choices: Choices }) 
       <Field label="Partition">
         <input type="number" min={0} placeholder="All" {...bind(fields, 'partition')} />
       </Field>
-      <Field label="Client id">
+      <Field label="Client ID">
         <input placeholder="All" {...bind(fields, 'clientId')} />
       </Field>
-      <Field label={brokers.length > 1 ? 'Times on each broker' : 'Times'}>
+      <Field label={brokers.length > 1 ? 'Times per broker' : 'Times'}>
         <input type="number" min={1} placeholder="No limit" {...bind(fields, 'times')} />
       </Field>
       {brokers.length > 1 && (

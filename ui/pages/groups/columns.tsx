@@ -44,7 +44,7 @@ export function lagColumns<Row extends Pick<GroupRow, 'lag' | 'lagMs'>>(
   )
   return [
     { title: 'Lag', kind: 'number', sort, cell },
-    { title: 'Behind by', kind: 'number', cell: timeLagText },
+    { title: 'Time lag', kind: 'number', cell: timeLagText },
   ]
 }
 

@@ -60,7 +60,7 @@ function Figures(group: Described) {
   return (
     <Stats
       items={[
-        { label: 'State', value: text, tone, note: `a ${type} group on broker ${coordinator}` },
+        { label: 'State', value: text, tone, note: `${type} group on broker ${coordinator}` },
         { label: 'Members', value: formatCount(size), note: size > 0 && assignor && `assignor: ${assignor}` },
         { label: 'Lag', value: lagText(group), note: `records in ${plural(topics.length, 'topic')}` },
         { label: 'Behind by', value: timeLagText(group), note: 'age of the oldest unread record' },
@@ -72,7 +72,8 @@ function Figures(group: Described) {
 function LagChart({ name }: { name: string }) {
   const { data } = useLive('GET /group/lag', { name }, 2_500)
   const note =
-    data?.isOverLimit && 'Not recorded: the coordinator has more groups than it keeps a history for.'
+    data?.isOverLimit &&
+    'Lag history is not recorded for this group: its coordinator has reached the history limit.'
   return (
     <Card>
       <Chart
@@ -101,7 +102,7 @@ function Partitions({ type, isPartial, partitions: { rows, total } }: Described)
     { title: 'Partition', kind: type === 'share' ? 'wide' : undefined, cell: row => row.partition },
     ...(type === 'share' ? [] : [owner]),
     {
-      title: type === 'share' ? 'Done before' : 'Committed',
+      title: type === 'share' ? 'Start offset' : 'Committed',
       kind: 'number',
       cell: ({ topic, partition, offset }) =>
         offset === null ? (
@@ -110,16 +111,16 @@ function Partitions({ type, isPartial, partitions: { rows, total } }: Described)
           <a href={href('records', { topic, partition, from: offset })}>{formatCount(offset)}</a>
         ),
     },
-    { title: 'End', kind: 'number', isMinor: true, cell: row => formatCount(row.end) },
+    { title: 'End offset', kind: 'number', isMinor: true, cell: row => formatCount(row.end) },
     ...lagColumns(rows),
   ]
   const empty = isPartial ? (
-    <Empty icon="topics" title="The offsets of the group are unknown">
-      They did not come from its coordinator. <a href={href('')}>The overview</a> says why.
+    <Empty icon="topics" title="The group’s offsets are unavailable">
+      Its coordinator did not return them. Check <a href={href('')}>the overview</a> for the cause.
     </Empty>
   ) : (
-    <Empty icon="topics" title="The group has no offsets that you may see">
-      They appear when a member gets partitions.
+    <Empty icon="topics" title="No offsets to show">
+      Offsets appear once a member is assigned partitions that you are authorized to see.
     </Empty>
   )
   return (
@@ -148,7 +149,7 @@ function Members({ members: { rows, total } }: Described) {
   ]
   const empty = (
     <Empty icon="groups" title="The group has no members">
-      Its offsets stay, so its consumers go on where they have stopped.
+      Its offsets are kept, so consumers will resume where they left off.
     </Empty>
   )
   return (
@@ -179,7 +180,7 @@ function Assignment({ assigned, hiddenCount, isMoving, tasks }: MemberRow) {
           {plural(tasks.active, 'active task')}, {formatCount(tasks.standby)} on standby
         </span>
       )}
-      {isMoving && <Badge tone="warn">changes</Badge>}
+      {isMoving && <Badge tone="warn">reassigning</Badge>}
     </div>
   )
 }
@@ -195,12 +196,13 @@ function DeleteGroup({ name, size }: Described & { name: string }) {
       confirm={/^[^\t\n]{1,200}$/.test(name) ? name : 'delete'}
       onSubmit={async () => {
         await change('DELETE /group', { name })
-        toast('The group is deleted.')
+        toast('Group deleted.')
         navigate('groups')
       }}
     >
       <p class="muted">
-        This deletes its offsets. New consumers with its name begin as if they had read nothing.
+        This deletes the group’s committed offsets. Consumers that later use the same group ID start as a new
+        group.
       </p>
       <MembersWarning size={size} />
     </DialogButton>

@@ -13,10 +13,10 @@ export default function Groups() {
   const query = useLive('GET /groups', { ...listing, sort: useView().parameters.sort })
   const { total, silent = [], isIncomplete } = query.data ?? {}
   return (
-    <Page title="Groups" about="The groups that you may see, and how far they are behind.">
+    <Page title="Groups" about="Consumer groups and their lag.">
       <SilentBrokers silent={silent} />
       {isIncomplete && (
-        <Notice tone="bad">Some groups have no coordinator now, and are not in this list.</Notice>
+        <Notice tone="bad">Some groups currently have no coordinator and are missing from this list.</Notice>
       )}
       <Card
         title={total === undefined ? 'Groups' : plural(total, 'group')}
@@ -24,11 +24,11 @@ export default function Groups() {
       >
         <GroupList query={query}>
           {listing.filter ? (
-            <Empty icon="search" title="No group has this name" />
+            <Empty icon="search" title="No matching groups" />
           ) : (
             <Empty icon="groups" title="No groups yet">
-              The consumers of a group share the partitions of their topics. The group remembers how far they
-              have read.
+              The consumers in a group share the partitions of their topics, and the group stores their
+              offsets. To start one, run:
               <Command>npx loggerhead consume greetings --group readers</Command>
             </Empty>
           )}

@@ -12,20 +12,20 @@ type Move = Output<'GET /group/reset'>['moves'][number]
 type Choice = Record<'topic' | 'partition' | 'by', string> & Pick<Input<'GET /group/reset'>, 'to'>
 
 const TARGETS: Record<Choice['to'], { title: string; field?: string }> = {
-  start: { title: 'The oldest record' },
-  end: { title: 'The end' },
-  time: { title: 'A time', field: 'Local time' },
-  offset: { title: 'An offset', field: 'Offset' },
-  shift: { title: 'Back or ahead', field: 'Records (back: below 0)' },
+  start: { title: 'Earliest' },
+  end: { title: 'Latest' },
+  time: { title: 'Timestamp', field: 'Local time' },
+  offset: { title: 'Specific offset', field: 'Offset' },
+  shift: { title: 'Shift by', field: 'Records (negative to rewind)' },
 }
 
 const COLUMNS: Column<Move>[] = [
   { title: 'Topic', kind: 'wide', cell: move => move.topic },
   { title: 'Partition', kind: 'number', cell: move => move.partition },
-  { title: 'Now', kind: 'number', cell: move => formatCount(move.before) },
-  { title: 'Afterwards', kind: 'number', cell: move => <strong>{formatCount(move.offset)}</strong> },
+  { title: 'Current offset', kind: 'number', cell: move => formatCount(move.before) },
+  { title: 'New offset', kind: 'number', cell: move => <strong>{formatCount(move.offset)}</strong> },
   {
-    title: 'Lag afterwards',
+    title: 'New lag',
     kind: 'number',
     isMinor: true,
     cell: move => formatCount(move.end - move.offset),
@@ -48,13 +48,13 @@ function ResetDialog({ name, topics, size, onClose }: Props & { onClose(): void 
   const preview = useQuery('GET /group/reset', input)
   const submit = async () => {
     if (!preview.data?.moves.length || preview.isStale)
-      throw new Error('Wait until the preview shows offsets.')
+      throw new Error('Wait for the preview to show the new offsets.')
     const offsets = preview.data.moves.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
     await change('PUT /group/offsets', { name, offsets })
-    toast(`The offsets of ${plural(offsets.length, 'partition')} are reset.`)
+    toast(`Reset the offsets of ${plural(offsets.length, 'partition')}.`)
   }
   return (
-    <Dialog title="Reset the offsets" submit="Reset" isWide onSubmit={submit} onClose={onClose}>
+    <Dialog title="Reset offsets" submit="Reset" isWide onSubmit={submit} onClose={onClose}>
       <MembersWarning size={size} />
       <Fields topics={topics} choice={choice} onChange={changed => setChoice({ ...choice, ...changed })} />
       {input && <Loaded query={preview}>{({ moves }) => <Preview moves={moves} />}</Loaded>}
@@ -92,7 +92,7 @@ function Fields(props: { topics: readonly string[]; choice: Choice; onChange(to:
           onInput={event => onChange({ partition: event.currentTarget.value })}
         />
       </Field>
-      <Field label="Move to">
+      <Field label="Reset to">
         <select
           value={choice.to}
           onChange={event => onChange({ to: event.currentTarget.value as Choice['to'], by: '' })}
@@ -114,7 +114,7 @@ function Fields(props: { topics: readonly string[]; choice: Choice; onChange(to:
 }
 
 function Preview({ moves }: { moves: readonly Move[] }) {
-  if (moves.length === 0) return <Notice>The group has no such partition.</Notice>
+  if (moves.length === 0) return <Notice>The group has no offsets for this partition.</Notice>
   const shifts = moves.map(
     ({ before, start, end, offset }) => offset - Math.min(Math.max(before ?? 0, start), end),
   )
@@ -130,7 +130,7 @@ function Preview({ moves }: { moves: readonly Move[] }) {
         />
       </div>
       <Notice tone="accent">
-        The group will read <strong>{plural(sumOf(-1), 'record')}</strong> again, and skip{' '}
+        The group will reprocess <strong>{plural(sumOf(-1), 'record')}</strong> and skip{' '}
         <strong>{plural(sumOf(1), 'record')}</strong>.
       </Notice>
     </>
@@ -139,9 +139,5 @@ function Preview({ moves }: { moves: readonly Move[] }) {
 
 export function MembersWarning({ size }: { size: number }) {
   if (size === 0) return null
-  return (
-    <Notice tone="warn">
-      The group has {plural(size, 'member')}. This works only when all have stopped.
-    </Notice>
-  )
+  return <Notice tone="warn">The group has {plural(size, 'member')}. Stop all of its consumers first.</Notice>
 }

@@ -37,7 +37,7 @@ export function Changes({ prefix }: { prefix: string }) {
       if (rows?.length) setSkipped(event.skipped)
     },
   })
-  const about = `${prefix === '' ? 'All keys' : `Keys that begin with ${prefix}`}${skipped > 0 ? ` · ${plural(skipped, 'change')} skipped` : ''}`
+  const about = `${prefix === '' ? 'All keys' : `Keys with the prefix ${prefix}`}${skipped > 0 ? ` · ${plural(skipped, 'change')} skipped` : ''}`
   return (
     <Card
       title="Live changes"
@@ -56,8 +56,8 @@ export function Changes({ prefix }: { prefix: string }) {
             columns={COLUMNS}
             keyOf={change => `${change.revision} ${change.isCut ? changes.indexOf(change) : change.key}`}
             empty={
-              <Empty icon="overview" title="Nothing has changed lately">
-                A change appears here as soon as a client makes it.
+              <Empty icon="overview" title="No recent changes">
+                Changes appear here as soon as a client makes them.
               </Empty>
             }
           />

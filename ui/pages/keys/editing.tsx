@@ -24,7 +24,7 @@ export function CreateButton() {
   const create = async (values: Values) => {
     const [key, ttl] = [values('key'), values('ttl') === '' ? undefined : Number(values('ttl'))]
     await change('PUT /key', { key, ...contentsOf(values), revision: 0, ttl })
-    toast('The key is created.')
+    toast('Key created.')
     navigate('keys', { prefix: folderOf(key) || undefined, key })
   }
   return (
@@ -36,13 +36,13 @@ export function CreateButton() {
       submit="Create"
       onSubmit={create}
     >
-      <Field label="Key" hint="A slash makes a folder. \x00 to \xff are single bytes.">
+      <Field label="Key" hint="Use / to group keys into folders, and \x00 to \xff for raw bytes.">
         <input name="key" required spellcheck={false} defaultValue={folderOf(prefix)} />
       </Field>
       <ValueFields />
       <Field
         label="Time to live in seconds"
-        hint="The key then gets a lease, and ends with it. Empty: it stays."
+        hint="Attaches a lease, so that the key expires. Leave empty for a permanent key."
       >
         <input name="ttl" type="number" min={2} />
       </Field>
@@ -55,7 +55,7 @@ export function EditDialog({ name, seen, now, onClose }: Props) {
   const present = now.error?.error === 'KEY_NOT_FOUND' ? 0 : (now.data?.revision ?? revision)
   const save = async (values: Values) => {
     const saved = await change('PUT /key', { key: name, ...contentsOf(values), revision })
-    toast(`The key is saved at revision ${formatCount(saved.revision)}.`)
+    toast(`Key saved at revision ${formatCount(saved.revision)}.`)
   }
   return (
     <Dialog title={`Edit ${name}`} submit="Save" isWide onSubmit={save} onClose={onClose}>
@@ -63,10 +63,10 @@ export function EditDialog({ name, seen, now, onClose }: Props) {
       {present !== revision && (
         <Notice tone="warn">
           <div class="keys-conflict">
-            <strong>Somebody else has {now.data ? 'changed' : 'deleted'} this key.</strong>
+            <strong>Someone else has {now.data ? 'changed' : 'deleted'} this key.</strong>
             {now.data && <ValueLine value={now.data.value} />}
             <button type="button" onClick={() => setRevision(present)}>
-              {now.data ? 'Let my value replace theirs' : 'Let my value create it again'}
+              {now.data ? 'Overwrite their value' : 'Recreate the key with my value'}
             </button>
           </div>
         </Notice>
@@ -78,12 +78,12 @@ export function EditDialog({ name, seen, now, onClose }: Props) {
 export function DeleteDialog({ name, seen, onClose }: Props) {
   const remove = async () => {
     await change('DELETE /key', { key: name, revision: seen.revision })
-    toast('The key is deleted.')
+    toast('Key deleted.')
     setParameters({ key: '' })
   }
   return (
     <Dialog title="Delete this key?" submit="Delete" confirm={name} onSubmit={remove} onClose={onClose}>
-      <p>Clients that watch the key are told at once.</p>
+      <p>Clients that watch this key are notified immediately.</p>
     </Dialog>
   )
 }
@@ -101,7 +101,7 @@ function ValueFields({ value }: { value?: Value }) {
         />
       </Field>
       <label class="row muted">
-        Written as
+        Encoding
         <select name="encoding" value={encoding} onChange={event => setEncoding(event.currentTarget.value)}>
           <option value="utf8">Text</option>
           <option value="hex">Hexadecimal bytes</option>

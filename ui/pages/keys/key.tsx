@@ -44,13 +44,13 @@ export function KeyDetails({ name }: { name: string }) {
       <Card title={name} actions={actions}>
         {revision > 0 && (
           <Notice tone="accent">
-            This is the key at revision {formatCount(revision)}.{' '}
-            <a href={hrefWith({ revision: '' })}>Show it as it is now</a>
+            Showing the key at revision {formatCount(revision)}.{' '}
+            <a href={hrefWith({ revision: '' })}>Show the current version</a>
           </Notice>
         )}
         {error?.error === 'KEY_NOT_FOUND' ? (
           <Empty icon="keys" title="This key does not exist">
-            Somebody may have deleted it, or its lease has ended.
+            It may have been deleted, or its lease may have expired.
           </Empty>
         ) : (
           <Loaded query={query}>{key => <Contents {...key} />}</Loaded>
@@ -64,7 +64,7 @@ export function KeyDetails({ name }: { name: string }) {
 
 function Contents({ value, revision, createRevision, version, lease, region }: Key) {
   const plain = value.encoding === 'hex' ? spacedHex(value.text) : value.text
-  const cut = value.isCut ? ', of which the beginning is shown' : ''
+  const cut = value.isCut ? ', shown truncated' : ''
   return (
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: users of a keyboard must be able to scroll a long value */}
@@ -81,7 +81,7 @@ function Contents({ value, revision, createRevision, version, lease, region }: K
           Version: `${formatCount(version)}, written at revision ${formatCount(revision)}`,
           Created: `at revision ${formatCount(createRevision)}`,
           Lease: lease && <code>{lease.id}</code>,
-          'Ends in': lease && <Countdown {...lease} />,
+          'Expires in': lease && <Countdown {...lease} />,
           Region: region !== undefined && <a href={href('keys', { tab: 'regions' })}>Region {region}</a>,
         }}
       />
@@ -117,7 +117,7 @@ function History({ name, revision }: { name: string; revision: number }) {
                 {older ? (
                   <a href={hrefWith({ revision: older })}>Earlier versions</a>
                 ) : (
-                  'A compaction has removed the earlier versions.'
+                  'Earlier versions have been compacted.'
                 )}
               </footer>
             )}

@@ -36,11 +36,7 @@ export default function Keys() {
     </>
   )
   return (
-    <Page
-      title="Keys"
-      about="The key-value store of this cluster, which clients of etcd use."
-      actions={actions}
-    >
+    <Page title="Keys" about="The cluster’s etcd-compatible key-value store." actions={actions}>
       {query.error?.error === 'STORE_LOGIN_REQUIRED' ? (
         <StoreLogin />
       ) : (
@@ -56,8 +52,8 @@ function Store({ isRoot, figures }: Output<'GET /store'>) {
       <Card>
         <Empty icon="keys" title="No keys yet">
           <p>
-            The store keeps settings, locks and leases, and tells clients of each change. It begins with its
-            first key.
+            Use the store for configuration, locks and leases, and watch it for changes. It is created when
+            you write the first key.
           </p>
           <Code>npx loggerhead kv put config/greeting hello</Code>
         </Empty>
@@ -65,12 +61,12 @@ function Store({ isRoot, figures }: Output<'GET /store'>) {
     )
   const { leaderId, revision, compactedRevision, bytes, quotaBytes, leases, regions } = figures
   const history =
-    compactedRevision > 0 ? `history from ${formatCount(compactedRevision)}` : 'all history is kept'
+    compactedRevision > 0 ? `history since ${formatCount(compactedRevision)}` : 'full history retained'
   return (
     <>
       {leaderId < 0 && (
         <Notice tone="warn">
-          The store has no leader. This is what this broker has, and changes will fail.
+          The store has no leader. Showing this broker’s local copy. Writes will fail.
         </Notice>
       )}
       <Stats
@@ -122,7 +118,7 @@ function StoreLogin() {
   }
   return (
     <div class="keys-login">
-      <Card title="Log in to the store" about="It has its own users and roles, as etcd has.">
+      <Card title="Log in to the key-value store" about="Like etcd, the store has its own users and roles.">
         <form class="stack" onSubmit={logIn}>
           <Field label="User">
             <input name="user" required autocomplete="username" />

@@ -9,7 +9,7 @@ import { Countdown, KeyLink } from './parts.tsx'
 
 const LEASE_COLUMNS: Column<Output<'GET /store/leases'>['rows'][number]>[] = [
   { title: 'Lease', cell: ({ id }) => <code>{id}</code> },
-  { title: 'Ends in', cell: lease => <Countdown {...lease} /> },
+  { title: 'Expires in', cell: lease => <Countdown {...lease} /> },
   {
     title: 'Keys',
     kind: 'wide',
@@ -29,7 +29,7 @@ export function Leases() {
   return (
     <Card
       title="Leases"
-      about="A lease deletes its keys when it ends, unless its client renews it. One without keys is often the session of a client."
+      about="When a lease expires, its keys are deleted. A lease without keys is often a client session."
     >
       <Loaded query={useLive('GET /store/leases', { skip, limit }, 1_000)}>
         {({ rows, total }) => (
@@ -41,7 +41,7 @@ export function Leases() {
               keyOf={({ id }) => id}
               empty={
                 <Empty icon="clock" title="No leases">
-                  Locks, elections and keys with a time to live have one.
+                  Leases are used by locks, elections and keys with a time to live.
                 </Empty>
               }
             />
@@ -77,7 +77,7 @@ export function Watchers() {
   return (
     <Card
       title={query.data ? plural(query.data.watchers, 'watcher') : 'Watchers'}
-      about="A watcher is a client that waits for the changes of some keys."
+      about="A watcher is a client that is notified when certain keys change."
     >
       <Loaded query={query}>
         {({ rows, silent }) => (
@@ -89,7 +89,7 @@ export function Watchers() {
               columns={WATCHER_COLUMNS}
               keyOf={({ nodeId, from, to }) => JSON.stringify([nodeId, from, to])}
               empty={
-                <Empty icon="overview" title="No client watches a key">
+                <Empty icon="overview" title="No active watchers">
                   <Code>npx loggerhead kv watch --prefix config/</Code>
                 </Empty>
               }

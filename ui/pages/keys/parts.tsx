@@ -54,7 +54,7 @@ export function ValueLine({ value }: { value: Value }) {
 }
 
 export function Countdown({ time }: Lease) {
-  if (!time) return <span class="muted">The leader does not answer</span>
+  if (!time) return <span class="muted">The leader is not responding</span>
   const { left, granted } = time
   const clock = (seconds: number) => {
     if (seconds < 60) return `${seconds} s`

@@ -54,7 +54,7 @@ export function Regions() {
   return (
     <Card
       title={query.data ? plural(query.data.total, 'region') : 'Regions'}
-      about="Each region has a range of keys, and its own Raft group. Sizes include the history."
+      about="Each region holds a range of keys and has its own Raft group. Sizes include history."
     >
       <Loaded query={query}>
         {({ rows, total }) => (
@@ -62,7 +62,9 @@ export function Regions() {
             <Strip regions={rows} />
             {total === 1 && (
               <>
-                <p class="muted">One region has all keys. To spread writes over several leaders, split it:</p>
+                <p class="muted">
+                  All keys are in one region. To spread writes across several leaders, split it:
+                </p>
                 <Code>npx loggerhead kv region split users/</Code>
               </>
             )}
@@ -78,7 +80,7 @@ export function Regions() {
 function Strip({ regions }: { regions: readonly Region[] }) {
   const largest = Math.max(1, ...regions.map(({ bytes = 0 }) => bytes))
   return (
-    <div class="keys-strip" role="img" aria-label="The sizes and leaders of the regions, as in the table">
+    <div class="keys-strip" role="img" aria-label="Region sizes and leaders, also listed in the table">
       {regions.map(({ id, from, bytes, leaderId }) => (
         <div key={id} style={{ flexGrow: 1 + (9 * (bytes ?? 0)) / largest, '--leader': colourOf(leaderId) }}>
           <div>

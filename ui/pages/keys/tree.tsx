@@ -28,15 +28,15 @@ export function Tree({ prefix, selected }: { prefix: string; selected: string | 
         <Icon name="search" />
         <input
           type="search"
-          aria-label="Keys that begin with"
-          placeholder="Keys that begin with"
+          aria-label="Key prefix"
+          placeholder="Key prefix"
           maxLength={1_024}
           spellcheck={false}
           value={prefix}
           onInput={event => setParameters({ prefix: event.currentTarget.value, from: '' })}
         />
       </span>
-      <nav class="keys-tree" aria-label="Tree of keys">
+      <nav class="keys-tree" aria-label="Key tree">
         {way.map((name, depth) => (
           <Row
             key={name}
@@ -55,7 +55,7 @@ export function Tree({ prefix, selected }: { prefix: string; selected: string | 
             )),
             entries.length === 0 && (
               <p key="none" class="muted">
-                No key begins like this.
+                No keys with this prefix.
               </p>
             ),
           ]}

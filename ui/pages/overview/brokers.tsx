@@ -12,7 +12,7 @@ type Broker = Cluster['brokers'][number]
 type Answering = Extract<Broker, { silence: undefined }>
 type Finding = { check: string; tone: 'good' | 'warn' | 'bad'; reason?: string; nodeId?: number }
 
-const SILENCES = { down: 'down', timeout: 'silent', level: 'unknown', failed: 'unknown' }
+const SILENCES = { down: 'down', timeout: 'no response', level: 'unknown', failed: 'unknown' }
 const REASONS_MAX = 3
 
 export function addressOf({ host, port }: Answering['listeners'][number]): string {
@@ -25,7 +25,7 @@ export function Brokers({ brokers, controllerId, seesCluster }: Cluster) {
       broker.silence || !broker.details ? <span class="muted">–</span> : show(broker.details)
   const details: Column<Broker>[] = [
     {
-      title: 'Leads',
+      title: 'Leaders',
       kind: 'number',
       cell: cellOf(one => `${formatCount(one.leaders)} of ${formatCount(one.replicas)}`),
     },
@@ -42,7 +42,7 @@ export function Brokers({ brokers, controllerId, seesCluster }: Cluster) {
   return (
     <Card
       title="Brokers"
-      about={!seesCluster && 'Their load and their disks need the right DESCRIBE on the cluster.'}
+      about={!seesCluster && 'Viewing load and disk usage requires DESCRIBE on the cluster.'}
     >
       <Table label="Brokers" rows={brokers} columns={columns} keyOf={broker => broker.nodeId} />
     </Card>
@@ -86,7 +86,7 @@ function findingsOf({ brokers, underReplicated }: Cluster): Finding[] {
       return [{ check: 'brokers', tone, reason: broker.message }]
     }
     const disks = (broker.details?.disks ?? []).map(({ root, isAlerting, isRefusing }): Finding => {
-      const reason = `${root} is ${isRefusing ? 'full, and refuses producers' : 'almost full'}`
+      const reason = `${root} is ${isRefusing ? 'full, so writes are rejected' : 'almost full'}`
       return { check: 'disk space', tone: isRefusing ? 'bad' : isAlerting ? 'warn' : 'good', reason, nodeId }
     })
     const checks = broker.checks.map(
@@ -100,7 +100,7 @@ function findingsOf({ brokers, underReplicated }: Cluster): Finding[] {
     // The details also tell which disks are almost full.
     return [...checks.filter(({ check }) => check !== 'disk space' || disks.length === 0), ...disks]
   })
-  const reason = `a replica is behind in ${plural(underReplicated, 'partition')}`
+  const reason = `${plural(underReplicated, 'partition')} under-replicated`
   return underReplicated > 0 ? [...findings, { check: 'replication', tone: 'warn', reason }] : findings
 }
 

@@ -42,17 +42,17 @@ export function Connect({ brokers, seesCluster }: Output<'GET /overview'>) {
         <div class="stack">
           <h2>Write your first record</h2>
           <p class="muted">
-            {seesCluster ? 'There is no topic yet.' : 'There is no topic that you may see.'} Any Kafka client
-            can connect to this address, or you can <a href={href('topics')}>create a topic here</a>.
+            {seesCluster ? 'There are no topics yet.' : 'There are no topics that you are authorized to see.'}{' '}
+            Connect any Kafka client to this address, or <a href={href('topics')}>create a topic here</a>.
           </p>
           <Code>{address}</Code>
-          <p class="muted">Or look at three brokers with example traffic:</p>
+          <p class="muted">Or explore a three-broker cluster with sample traffic:</p>
           <Code>npx loggerhead demo</Code>
         </div>
         <div class="stack">
           <Tabs tabs={Object.fromEntries(tabs)} />
           {listener.protocol !== 'PLAINTEXT' && (
-            <Notice>This address demands {listener.protocol}. Add your client's settings for it.</Notice>
+            <Notice>This listener requires {listener.protocol}. Configure your client accordingly.</Notice>
           )}
         </div>
       </div>

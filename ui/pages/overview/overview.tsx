@@ -57,7 +57,7 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
   const { brokers, controllerId, topics, partitions, groups, load, leaderless } = cluster
   const lag = groups?.rows[0]?.lag
   const answering = brokers.filter(({ silence }) => !silence).length
-  const unheard = answering < brokers.length && 'some brokers are missing'
+  const unheard = answering < brokers.length && 'some brokers are not responding'
   return (
     <Stats
       items={[
@@ -73,7 +73,7 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
           value: formatPartial(groups?.total, groups?.isIncomplete || Boolean(unheard)),
           note: groups?.isIncomplete
             ? 'some have no coordinator'
-            : unheard || (groups && (lag ? `the largest lag is ${formatCount(lag)}` : 'no lag')),
+            : unheard || (groups && (lag ? `highest lag: ${formatCount(lag)}` : 'no lag')),
         },
         {
           label: 'Records',
@@ -81,7 +81,7 @@ function Figures(cluster: Output<'GET /overview'> & { groups: Output<'GET /group
           note:
             leaderless > 0
               ? 'some partitions have no leader'
-              : unheard || `${formatBytes(load.bytes)} in one copy`,
+              : unheard || `${formatBytes(load.bytes)} before replication`,
         },
       ]}
     />
@@ -117,14 +117,14 @@ function SlowestGroups({ query }: { query: Query<Output<'GET /groups'>> }) {
     { title: 'Group', kind: 'wide', cell: row => <GroupName {...row} /> },
     ...lagColumns(query.data?.rows ?? []),
   ]
-  const title = 'Groups that lag most'
+  const title = 'Groups with the most lag'
   return (
     <Card title={title} actions={<More href={href('groups', { sort: '-lag' })}>All groups</More>}>
       <Loaded query={query}>
         {({ rows, isIncomplete, silent }) => {
           const why = isIncomplete
-            ? 'Some groups have no coordinator now.'
-            : (silent[0]?.message ?? 'There is no group that you may see.')
+            ? 'Some groups currently have no coordinator.'
+            : (silent[0]?.message ?? 'There are no groups to show.')
           const empty = <p class="muted">{why}</p>
           return <Table label={title} {...{ rows, columns, empty }} keyOf={row => row.name} />
         }}

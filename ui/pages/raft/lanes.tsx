@@ -79,10 +79,10 @@ export function Lanes({ group, logs }: { group: Group; logs: Logs }) {
         ))}
       </div>
       <p class="raft-legend muted">
-        <span class="appended">appended: in the log</span>
-        <span class="synced">synced: on its disk</span>
+        <span class="appended">appended to the log</span>
+        <span class="synced">synced to disk</span>
         <span class="committed">committed: synced by a majority</span>
-        <span>One cell is {plural(unit, 'offset')}.</span>
+        <span>Each cell represents {plural(unit, 'offset')}.</span>
       </p>
     </div>
   )
@@ -116,16 +116,16 @@ function Lane({ answer, group, logs }: { answer: Answer; group: Group; logs: Log
 }
 
 function voteOf({ term, votedFor }: State, nodeId: number): string {
-  if (term < 0) return 'knows no term yet'
+  if (term < 0) return 'no term yet'
   const vote = votedFor === nodeId ? 'voted for itself' : `voted for broker ${votedFor}`
   return `${votedFor === -1 ? 'did not vote' : vote} in term ${term}`
 }
 
 function absenceOf(answer: Answer, last: State | undefined, end: number): string {
   if (answer.silence === 'failed') return answer.message
-  if (!last) return 'its log is unknown'
+  if (!last) return 'log state unknown'
   const lag = end - last.appendedEnd
-  return `last seen in term ${last.term}${lag > 0 ? `, ${plural(lag, 'offset')} ago` : ''}`
+  return `last seen in term ${last.term}${lag > 0 ? `, ${plural(lag, 'offset')} behind` : ''}`
 }
 
 function Bar({ state, scale: { from, unit } }: { state: State | undefined; scale: Scale }) {

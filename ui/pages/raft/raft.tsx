@@ -29,10 +29,7 @@ const COLUMNS: Column<PartitionRow>[] = [
 export default function Raft() {
   const { list, chosen } = usePartitions()
   return (
-    <Page
-      title="Raft"
-      about="The replicas of each partition elect a leader, and copy its log. Here you see them do it."
-    >
+    <Page title="Raft" about="Watch the replicas of each partition elect a leader and replicate its log.">
       {chosen && <Partition key={titleOf(chosen)} name={chosen} />}
       <PartitionList list={list} chosen={chosen} columns={COLUMNS} />
     </Page>
@@ -76,15 +73,16 @@ function Elections({ group: { elections, electionsSince, voters } }: { group: Gr
   if (voters.length === 1)
     return (
       <Card
-        title="One replica needs no elections"
-        about="To watch one, start three brokers, create a topic with three replicas, and stop its leader."
+        title="A single replica has no elections"
+        about="To see one, start three brokers, create a topic with three replicas and stop its leader."
       >
         <Code>npx loggerhead start --nodes 3 --dev</Code>
       </Card>
     )
   const since =
     electionsSince !== null &&
-    `The brokers remember them since ${formatTime(electionsSince)}. An election begins when a replica misses its leader.`
+    `Showing elections since ${formatTime(electionsSince)}. Durations start when a replica detects the ` +
+      'loss of its leader.'
   return (
     <Card title="Recent elections" about={since}>
       <Table
@@ -96,9 +94,9 @@ function Elections({ group: { elections, electionsSince, voters } }: { group: Gr
           { title: 'Term', kind: 'number', cell: ({ term }) => formatCount(term) },
           { title: 'Winner', cell: ({ leaderId }) => <strong>Broker {leaderId}</strong> },
           { title: 'Cause', kind: 'wide', cell: election => causeOf(election) },
-          { title: 'Took', kind: 'number', cell: ({ durationMs }) => formatDuration(durationMs) },
+          { title: 'Duration', kind: 'number', cell: ({ durationMs }) => formatDuration(durationMs) },
         ]}
-        empty={<p class="muted">There was none. Stop the leader's broker, and the others elect a new one.</p>}
+        empty={<p class="muted">No recent elections. Stop the leader’s broker to trigger one.</p>}
       />
     </Card>
   )
@@ -116,10 +114,10 @@ function Health({ leaderId, voters, inSync }: PartitionRow) {
 
 function Members({ replicas, leaderId, voters, inSync }: PartitionRow) {
   const lookOf = ({ nodeId, silence }: PartitionRow['replicas'][number]) => {
-    if (silence === 'down' || silence === 'timeout') return ['bad silent', 'does not answer']
-    if (nodeId === leaderId) return ['accent', 'leads']
-    if (!voters.includes(nodeId)) return ['plain', 'does not vote']
-    return leaderId === -1 || inSync.includes(nodeId) ? ['plain', 'votes'] : ['warn', 'is out of sync']
+    if (silence === 'down' || silence === 'timeout') return ['bad silent', 'is not responding']
+    if (nodeId === leaderId) return ['accent', 'is the leader']
+    if (!voters.includes(nodeId)) return ['plain', 'is not a voter']
+    return leaderId === -1 || inSync.includes(nodeId) ? ['plain', 'is a voter'] : ['warn', 'is out of sync']
   }
   return (
     <span class="raft-members">

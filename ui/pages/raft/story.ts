@@ -29,7 +29,7 @@ export function leaderOf(group: Group): number {
 /** Returns the word for a replica, and its colour. */
 export function roleOf(answer: Answer, { voters }: Group): { role: string; tone: Tone } {
   if (answer.silence === 'down') return { role: 'unreachable', tone: 'bad' }
-  if (answer.silence) return { role: 'no answer', tone: 'warn' }
+  if (answer.silence) return { role: 'no response', tone: 'warn' }
   if (!answer.value) return { role: 'not open yet', tone: 'warn' }
   if (!answer.value.isUsable) return { role: 'offline', tone: 'bad' }
   const { role } = answer.value
@@ -38,15 +38,15 @@ export function roleOf(answer: Answer, { voters }: Group): { role: string; tone:
 }
 
 export function causeOf({ cause, formerLeaderId }: NonNullable<State['vacancy']>): string {
-  const former = `Broker ${formerLeaderId}`
+  const former = `broker ${formerLeaderId}`
   return {
-    created: 'The partition was new.',
-    started: 'Its brokers had started.',
-    lost: `${former} led, and could no longer be reached.`,
-    isolated: `${former} led, and lost its majority.`,
-    resigned: `${former} resigned.`,
-    transfer: `${former} handed over its leadership.`,
-    outvoted: `${former} led, and another replica began a newer term.`,
+    created: 'The partition was created.',
+    started: 'The brokers started.',
+    lost: `The leader, ${former}, became unreachable.`,
+    isolated: `The leader, ${former}, lost its majority.`,
+    resigned: `Broker ${formerLeaderId} resigned as leader.`,
+    transfer: `Broker ${formerLeaderId} transferred its leadership.`,
+    outvoted: `Another replica started a newer term than the leader, ${former}.`,
   }[cause]
 }
 
@@ -58,40 +58,43 @@ export function storyOf(group: Group): { tone: Tone; headline: string; text: str
   const missing = voters.filter(id => !states.some(({ nodeId, isUsable }) => nodeId === id && isUsable))
   const spare = voters.length - missing.length - majority
   const rule = `A record is committed when ${majority} of the ${voters.length} voters have synced it.`
-  const absent = `${missing.length === 1 ? `Broker ${missing[0]} is` : `Brokers ${missing.join(', ')} are`} missing.`
+  const absent = `${missing.length === 1 ? `Broker ${missing[0]} is` : `Brokers ${missing.join(', ')} are`} unavailable.`
   const unasked = group.replicas.find(({ silence }) => silence === 'level')
   if (unasked?.silence)
-    return { tone: 'plain', headline: 'This broker cannot look inside the others.', text: unasked.message }
+    return {
+      tone: 'plain',
+      headline: 'This broker cannot inspect the other replicas.',
+      text: unasked.message,
+    }
   if (leaderId === -1 && spare < 0) {
-    const need = `An election needs ${majority} of the ${plural(voters.length, 'voter')}.`
-    const text = `${need} ${absent} Without a leader, the partition takes no writes.`
-    return { tone: 'bad', headline: 'This broker reaches no majority, and knows no leader.', text }
+    const need = `An election requires ${majority} of the ${plural(voters.length, 'voter')}.`
+    const text = `${need} ${absent} The partition rejects writes until it has a leader.`
+    return { tone: 'bad', headline: 'This broker cannot reach a majority and knows of no leader.', text }
   }
   if (leaderId === -1) {
     const vacancy = states.find(state => state.vacancy)?.vacancy
-    const text = `${vacancy ? causeOf(vacancy) : ''} A candidate wins with ${majority} of ${voters.length} votes.`
+    const text = `${vacancy ? causeOf(vacancy) : ''} A candidate needs ${majority} of ${voters.length} votes to win.`
     return { tone: 'warn', headline: 'The replicas are electing a leader.', text }
   }
-  const headline = `Broker ${leaderId} leads in term ${states[0]!.term}.`
+  const headline = `Broker ${leaderId} is the leader in term ${states[0]!.term}.`
   if (voters.length === 1) {
-    const text =
-      'It is the only voter, and so a majority by itself. A record is committed when it is stored there.'
+    const text = 'It is the only voter, so a record is committed as soon as this broker has stored it.'
     return { tone: 'accent', headline, text }
   }
   const election = group.elections.find(({ term }) => term === states[0]!.term)
   const won = election
-    ? `Its election at ${formatTime(election.at)} took ${formatDuration(election.durationMs)}.`
+    ? `Elected at ${formatTime(election.at)} in ${formatDuration(election.durationMs)}.`
     : ''
   if (missing.length === 0) return { tone: 'accent', headline, text: `${won} ${rule}` }
   if (missing.includes(leaderId))
     return {
       tone: 'warn',
       headline,
-      text: 'It does not answer. If the followers miss it too, they elect another.',
+      text: 'It is not responding. If the followers cannot reach it either, they will elect a new leader.',
     }
   const outlook =
     spare > 0
-      ? 'The others are still a majority.'
-      : 'The others are a majority, but one more failure would stop all writes.'
+      ? 'The remaining brokers still form a majority.'
+      : 'The remaining brokers form a majority, but one more failure would stop writes.'
   return { tone: 'warn', headline, text: `${won} ${absent} ${spare < 0 ? '' : outlook}` }
 }

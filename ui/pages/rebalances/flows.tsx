@@ -72,7 +72,7 @@ export function Flows({ partitions: { flows, flowCount }, unit }: { partitions: 
       </ul>
       {flowCount > flows.length && (
         <figcaption class="muted">
-          These are the largest {flows.length} of {formatCount(flowCount)} flows.
+          Showing the largest {flows.length} of {formatCount(flowCount)} assignments.
         </figcaption>
       )}
     </figure>

@@ -27,9 +27,9 @@ const COLUMNS: Column<Listing['groups'][number]>[] = [
       </a>
     ),
   },
-  { title: 'Last', cell: ({ beganAt }) => formatTime(beganAt) },
+  { title: 'Latest', cell: ({ beganAt }) => formatTime(beganAt) },
   {
-    title: 'Why',
+    title: 'Cause',
     kind: 'wide',
     cell: ({ cause }) => (
       <>
@@ -37,7 +37,7 @@ const COLUMNS: Column<Listing['groups'][number]>[] = [
       </>
     ),
   },
-  { title: 'Took', kind: 'number', cell: row => <Duration {...row} /> },
+  { title: 'Duration', kind: 'number', cell: row => <Duration {...row} /> },
   { title: 'Moved', kind: 'number', cell: ({ moved }) => formatCount(moved) },
   { title: 'Rebalances', kind: 'number', cell: ({ count }) => formatCount(count) },
 ]
@@ -48,7 +48,7 @@ function AllGroups() {
   return (
     <Page
       title="Rebalances"
-      about="Why did a group hand out its partitions again, and how long did that take?"
+      about="Why each consumer group rebalanced, and how long it took."
       actions={<Filter label="Filter groups" />}
     >
       <Loaded query={query}>
@@ -63,17 +63,17 @@ function AllGroups() {
                 empty={
                   <Empty
                     icon="rebalances"
-                    title={filter ? 'No such group has rebalanced' : 'No group has rebalanced yet'}
+                    title={filter ? 'No matching group has rebalanced' : 'No rebalances yet'}
                   >
-                    A group rebalances when a consumer joins or leaves. Run this in two terminals, and stop
-                    one:
+                    A group rebalances when a consumer joins or leaves. Run this command in two terminals,
+                    then stop one:
                     <Command>npx loggerhead consume greetings --group readers</Command>
                   </Empty>
                 }
               />
             </Card>
             {listing.hasMore && (
-              <p class="muted">More groups have rebalanced before these. The filter finds them.</p>
+              <p class="muted">Only the most recent groups are listed. Use the filter to find others.</p>
             )}
           </Remembered>
         )}
@@ -87,7 +87,7 @@ function OneGroup({ group }: { group: string }) {
   return (
     <Page
       title={group}
-      about="Why did the group rebalance?"
+      about="The cause and outcome of each rebalance."
       parent={{ title: 'Rebalances', href: href('rebalances') }}
       actions={
         <a class="button" href={href('group', { name: group })}>
@@ -104,7 +104,7 @@ function OneGroup({ group }: { group: string }) {
                 <Timeline rebalances={rebalances} />
               ) : (
                 <Empty icon="rebalances" title="This group has not rebalanced">
-                  When a consumer joins or leaves, its story appears here at once.
+                  Rebalances appear here as soon as a consumer joins or leaves.
                 </Empty>
               )}
             </Card>
@@ -127,7 +127,7 @@ function Summary({ rebalances }: { rebalances: readonly Rebalance[] }) {
           note: `since ${formatTime(rebalances.at(-1)!.beganAt)}`,
         },
         {
-          label: 'With a failure',
+          label: 'With failures',
           value: failures,
           tone: failures > 0 ? 'bad' : undefined,
           note: 'such as a timeout',
@@ -150,7 +150,7 @@ function Remembered({
       <SilentBrokers silent={silent} />
       {children}
       <p class="muted">
-        The brokers keep up to 50 rebalances of each group in memory. They all remember since{' '}
+        Brokers keep the last 50 rebalances of each group in memory. Showing rebalances since{' '}
         {formatTime(since)}.
       </p>
     </>

@@ -64,7 +64,9 @@ function Entry({ rebalance, isRecent }: { rebalance: Rebalance; isRecent: boolea
             <Story rebalance={rebalance} />
             {partitions && partitions.flows.length > 0 && <Flows partitions={partitions} unit={unit} />}
             {state === 'ended' && !partitions && (
-              <p class="muted">The assignment is too large to compare, or not that of consumers.</p>
+              <p class="muted">
+                Cannot compare the assignments: they are too large or do not use the consumer protocol.
+              </p>
             )}
           </div>
         )}
@@ -85,25 +87,26 @@ function Story({ rebalance }: { rebalance: Rebalance }) {
     ? awaited.count > 0 && durationMs > LONG_WAIT_MS
     : waited && waited.afterMs > LONG_WAIT_MS
   const hint = isSlow
-    ? 'A member takes part in a rebalance only between two polls. Look at what it does meanwhile, and whether it still runs.'
+    ? 'A member can only take part in a rebalance between two polls. Check that it is still running, and ' +
+      'how long it spends processing records.'
     : wordsOf(removed ?? cause!).hint
   return (
     <>
       <div class="why-story">
         {cause!.reason && (
           <p>
-            Its own reason: <q>{cause!.reason}</q>
+            Reason given by the client: <q>{cause!.reason}</q>
           </p>
         )}
         {later.map((step, index) => (
           <Later key={index} step={step} />
         ))}
         {stepCount > steps.length && <p>{plural(stepCount - steps.length, 'more change')} followed.</p>}
-        {isDelayed && <p>An empty group waits for more members before it assigns anything.</p>}
+        {isDelayed && <p>An empty group waits for more members before making its first assignment.</p>}
         {waited && (
           <p>
             The group waited {formatDuration(waited.afterMs)} for <Name member={waited.member} />, which was
-            the last to answer.
+            the last to respond.
           </p>
         )}
         {awaited && awaited.count > 0 && (
@@ -119,7 +122,9 @@ function Story({ rebalance }: { rebalance: Rebalance }) {
           </p>
         )}
         {state === 'interrupted' && (
-          <p>Before it ended, the group moved to another coordinator or changed its protocol.</p>
+          <p>
+            Before the rebalance completed, the group moved to another coordinator or changed its protocol.
+          </p>
         )}
       </div>
       {hint && <Notice>{hint}</Notice>}
@@ -134,7 +139,7 @@ function Later({ step }: { step: Step }) {
       <Sentence step={step} />
       {step.reason ? (
         <>
-          , saying <q>{step.reason}</q>
+          , with the reason <q>{step.reason}</q>
         </>
       ) : (
         '.'

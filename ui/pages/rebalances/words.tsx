@@ -16,65 +16,70 @@ interface Words {
 }
 
 const POLL_HINT =
-  'The application took too long between two polls. Handle fewer records at once (max.poll.records), or raise max.poll.interval.ms.'
+  'The application took too long between polls. Process fewer records per poll (max.poll.records), or ' +
+  'increase max.poll.interval.ms.'
 
 const WORDS: Readonly<Record<Step['kind'], Words>> = {
   joined: { text: 'joined the group', tone: 'accent' },
   left: {
     text: 'left the group',
     tone: 'accent',
-    hint: 'A consumer leaves when it is closed, or exceeds max.poll.interval.ms. With a group.instance.id, it can restart without a rebalance.',
+    hint:
+      'A consumer leaves when it is closed or exceeds max.poll.interval.ms. Set group.instance.id to let ' +
+      'it restart without a rebalance.',
   },
   'session-expired': {
     text: 'sent no heartbeat',
     tone: 'bad',
-    hint: 'Its process was killed, blocked or cut off, and nobody read its partitions until its session expired. Close consumers before a process exits, and look for long pauses.',
+    hint:
+      'The process was killed, blocked or disconnected, and its partitions were not consumed until its ' +
+      'session expired. Close consumers before the process exits, and check for long pauses.',
   },
-  'rebalance-timeout': { text: 'did not do its part in time, and was removed', tone: 'bad', hint: POLL_HINT },
+  'rebalance-timeout': { text: 'missed the rebalance timeout and was removed', tone: 'bad', hint: POLL_HINT },
   'sync-timeout': {
-    text: 'never asked for its partitions, and was removed',
+    text: 'never requested its assignment and was removed',
     tone: 'bad',
-    hint: 'It joined, but sent no SyncGroup. Look for an error of the assignor in its log.',
+    hint: 'It joined the group but did not send SyncGroup. Check its log for an assignor error.',
   },
   rejoined: {
-    text: 'asked for a new assignment',
+    text: 'requested a new assignment',
     tone: 'accent',
     hint: 'A consumer does this when a topic gains partitions, or in the second round of a cooperative rebalance.',
   },
   replaced: {
     text: 'was replaced by a new process',
     tone: 'warn',
-    hint: 'If this repeats, two processes may have the same group.instance.id.',
+    hint: 'If this keeps happening, two processes may be using the same group.instance.id.',
   },
   'subscription-changed': {
     text: 'changed its subscription',
     tone: 'accent',
-    hint: 'If it subscribes to a pattern, a topic that matches may have been created or deleted.',
+    hint: 'If it subscribes to a pattern, a matching topic may have been created or deleted.',
   },
-  'metadata-changed': { text: 'changed its rack, its assignor or its tags', tone: 'accent' },
+  'metadata-changed': { text: 'changed its rack, assignor or tags', tone: 'accent' },
   'topics-changed': {
-    text: 'The topics of the group changed',
+    text: 'The group’s topics changed',
     tone: 'accent',
     hint: 'A topic was created or deleted, gained partitions, or moved to other racks.',
   },
-  'settings-changed': { text: 'The settings of the group changed', tone: 'accent' },
-  'partitions-initialized': { text: 'New partitions became ready for the group', tone: 'accent' },
+  'settings-changed': { text: 'The group’s settings changed', tone: 'accent' },
+  'partitions-initialized': { text: 'New partitions became available to the group', tone: 'accent' },
   'silence-changed': {
-    text: 'A member fell silent, or came back',
+    text: 'A member stopped responding or came back',
     tone: 'warn',
-    hint: 'A share group gives the partitions of a silent member to others before its session expires.',
+    hint: 'A share group reassigns the partitions of an unresponsive member before its session expires.',
   },
   'assignment-too-large': {
-    text: 'The assignment was too large to be stored',
+    text: 'The assignment was too large to store',
     tone: 'bad',
-    hint: 'Raise max.message.bytes of __consumer_offsets, or split the group.',
+    hint: 'Increase max.message.bytes on __consumer_offsets, or split the group.',
   },
 }
 
 export function wordsOf({ kind, reason, timeoutMs }: Step): Words {
   // Only the client knows its poll interval, so only its own reason can tell.
   if (kind === 'left' && /poll.(?:timeout|interval)/i.test(reason ?? ''))
-    return { text: 'exceeded its poll interval, and left', tone: 'bad', hint: POLL_HINT }
+    return { text: 'exceeded its poll interval and left', tone: 'bad', hint: POLL_HINT }
   // A newer broker may know more kinds.
   const words = WORDS[kind] ?? { text: kind, tone: 'plain' }
   return timeoutMs === undefined

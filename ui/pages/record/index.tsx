@@ -8,13 +8,22 @@ import { RecordContents } from '../records/contents.tsx'
 import { type Address, Journey, type Way } from './journey.tsx'
 
 const ABSENCES = {
-  deleted: ['This record is deleted', 'Retention or an operator has moved the start of the log past it.'],
-  remote: [
-    'This offset is in the bucket',
-    'It has left the disks of the brokers. Consumers can still read it.',
+  deleted: [
+    'This record has been deleted',
+    'Retention or an operator has moved the log start offset past it.',
   ],
-  compacted: ['This offset has no record', 'Compaction has removed it, or the log has skipped the offset.'],
-  unwritten: ['This offset has no record yet', 'When a producer reaches it, its way appears here.'],
+  remote: [
+    'This offset is in tiered storage',
+    'It is no longer on the brokers’ disks, but consumers can still read it.',
+  ],
+  compacted: [
+    'No record at this offset',
+    'The record was removed by compaction, or the log skipped this offset.',
+  ],
+  unwritten: [
+    'No record at this offset yet',
+    'The trace appears here when a record is written at this offset.',
+  ],
 } as const
 
 /** A larger batch is drawn with several offsets in a cell. */
@@ -25,9 +34,9 @@ export default function Record() {
   if (topic !== undefined && offset !== undefined)
     return <OneRecord topic={topic} partition={Number(partition)} offset={Number(offset)} />
   return (
-    <Page title="A record’s way">
+    <Page title="Record trace">
       <Empty icon="records" title="Choose a record">
-        Open one on the page <a href={href('records')}>Records</a>, or send one from there.
+        Open or send a record on the <a href={href('records')}>Records page</a>.
       </Empty>
     </Page>
   )
@@ -38,7 +47,7 @@ function OneRecord(address: Address) {
   const query = useLive('GET /record/way', { topic, partition, offset }, 1_000)
   return (
     <Page
-      title="A record’s way"
+      title="Record trace"
       about={`${topic}, partition ${partition}, offset ${formatCount(offset)}`}
       parent={{ title: 'Records', href: href('records', { topic, partition, from: offset }) }}
     >
@@ -54,7 +63,10 @@ function OneRecord(address: Address) {
                 <Batch batch={way.batch} offset={offset} />
               </div>
               {way.isCommitted && !way.batch.isControl && <Contents {...address} />}
-              <Card title="On the disks" about="The position is that of the first byte of the batch.">
+              <Card
+                title="Location on disk"
+                about="The position is the byte at which the batch starts in the file."
+              >
                 <Table
                   label="Files"
                   rows={way.replicas}
@@ -97,7 +109,7 @@ const FILE_COLUMNS: Column<Way['replicas'][number]>[] = [
           {file.name}
         </code>
       ) : (
-        <span class="muted">{silence ?? 'It lacks the record.'}</span>
+        <span class="muted">{silence ?? 'This replica does not have the record.'}</span>
       ),
   },
   { title: 'Position', kind: 'number', cell: ({ file }) => formatCount(file?.position) },
@@ -106,10 +118,10 @@ const FILE_COLUMNS: Column<Way['replicas'][number]>[] = [
 function Times({ way: { trace } }: { way: Way }) {
   if (!trace)
     return (
-      <Card title="Times">
-        <Empty icon="overview" title="This record was not timed">
-          Send a record from the console. The leader then measures when each replica has it, and when it is
-          committed.
+      <Card title="Latency">
+        <Empty icon="overview" title="No timings for this record">
+          Only records sent from the console are timed. Send one to see when each replica stores it and when
+          it is committed.
         </Empty>
       </Card>
     )
@@ -124,10 +136,13 @@ function Times({ way: { trace } }: { way: Way }) {
   const longest = Math.max(0.001, ...rows.map(({ ms }) => ms))
   return (
     <Card
-      title="Times"
-      about={`Broker ${leader} appended it at ${formatTime(appendedAt, { withMs: true })}, and measured from then on.`}
+      title="Latency"
+      about={
+        `Measured from ${formatTime(appendedAt, { withMs: true })}, when broker ${leader} appended the ` +
+        'record.'
+      }
     >
-      <ol class="way-times" aria-label="Times">
+      <ol class="way-times" aria-label="Latency">
         {rows
           .sort((a, b) => a.ms - b.ms)
           .map(({ label, ms, kind }) => (
@@ -139,7 +154,7 @@ function Times({ way: { trace } }: { way: Way }) {
           ))}
       </ol>
       {rows.some(({ kind }) => kind === 'follower') && (
-        <small class="muted">The time of a follower includes the way there, and the way of its answer.</small>
+        <small class="muted">Follower times include the network round trip.</small>
       )}
     </Card>
   )
@@ -152,10 +167,12 @@ function Batch({ batch, offset }: { batch: Way['batch']; offset: number }) {
   const own = Math.floor(((offset - baseOffset) * cells) / span)
   const place =
     span === 1
-      ? 'The record is alone in its batch.'
-      : `The record is number ${formatCount(offset - baseOffset + 1)} of ${formatCount(span)}.`
+      ? 'This is the only record in its batch.'
+      : `This is record ${formatCount(offset - baseOffset + 1)} of ${formatCount(span)}.`
   const removed =
-    span > recordCount ? ` Compaction has removed ${formatCount(span - recordCount)}, perhaps this one.` : ''
+    span > recordCount
+      ? ` Compaction has removed ${formatCount(span - recordCount)}, possibly including this one.`
+      : ''
   return (
     <Card title="Batch" about={place + removed}>
       {span > 1 && (
@@ -172,7 +189,7 @@ function Batch({ batch, offset }: { batch: Way['batch']; offset: number }) {
           Size: `${formatBytes(bytes)} for ${plural(recordCount, 'record')}, ${compression === 'none' ? 'not compressed' : `compressed with ${compression}`}`,
           'Largest timestamp': `${formatTime(batch.timestamp, { withMs: true })} (${batch.timestampType})`,
           'Leader epoch': batch.leaderEpoch,
-          'Producer id': producer && `${producer.producerId}, epoch ${producer.producerEpoch}`,
+          'Producer ID': producer && `${producer.producerId}, epoch ${producer.producerEpoch}`,
           Sequence: producer?.sequence,
         }}
       />

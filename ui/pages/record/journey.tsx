@@ -1,4 +1,4 @@
-/** Draws a record's way in four stages: who sent it, who stores it, whether it counts, and who has read it. */
+/** Draws a record's trace in four stages: sent, stored, committed and read. */
 import type { ComponentChildren } from 'preact'
 import type { Output } from '../../data/api.ts'
 import { useLive, useQuery } from '../../data/hooks.ts'
@@ -19,7 +19,7 @@ export function Journey({ way, address }: Props) {
     <ol class="way-journey">
       <Stage title="Sent" isReached>
         {batch.isControl ? (
-          <Stop title="Coordinator">It wrote this marker to end a transaction.</Stop>
+          <Stop title="Coordinator">Wrote this marker to end a transaction.</Stop>
         ) : (
           <Sender way={way} />
         )}
@@ -30,7 +30,7 @@ export function Journey({ way, address }: Props) {
           .map(({ nodeId, isLeader, silence, file }) => (
             <Stop key={nodeId} title={`Broker ${nodeId}`} tone={file ? 'good' : 'warn'}>
               {silence ??
-                `${isLeader ? 'The leader' : 'This follower'} ${file ? 'has' : 'lacks'} the record.`}
+                `${isLeader ? 'The leader' : 'This follower'} ${file ? 'has' : 'does not have'} the record.`}
             </Stop>
           ))}
       </Stage>
@@ -41,9 +41,9 @@ export function Journey({ way, address }: Props) {
         >
           {isCommitted
             ? replicas.length > 1
-              ? 'A majority of the replicas has it.'
-              : 'Its only replica has it.'
-            : 'Consumers get it when a leader knows that a majority has it.'}
+              ? 'A majority of the replicas has stored it.'
+              : 'Its only replica has stored it.'
+            : 'Consumers can read it once the leader confirms that a majority has stored it.'}
         </Stop>
         {transaction && <Outcome {...{ way, address }} />}
         {way.heldBackAt !== undefined && transaction?.outcome !== 'open' && (
@@ -69,19 +69,19 @@ function Sender({ way: { batch, transaction } }: { way: Way }) {
     <Stop
       title={
         named.data?.transactionalId ??
-        (producer ? `Producer ${producer.producerId}` : 'A producer without an id')
+        (producer ? `Producer ${producer.producerId}` : 'Producer without an ID')
       }
     >
       {producer
-        ? `It sent the record with sequence ${formatCount(producer.sequence)}, so a retry stores no duplicate.`
-        : 'It is not idempotent, so a retry can store a record twice.'}
+        ? `Sent with sequence number ${formatCount(producer.sequence)}, so retries cannot create duplicates.`
+        : 'The producer is not idempotent, so retries can create duplicates.'}
     </Stop>
   )
 }
 
 const OUTCOMES = {
-  open: ['Transaction open', 'warn', 'With read_committed, consumers wait here until it ends.'],
-  committed: ['Transaction committed', 'good', 'All consumers get its records.'],
+  open: ['Transaction open', 'warn', 'With read_committed, consumers wait here until it completes.'],
+  committed: ['Transaction committed', 'good', 'Its records are visible to all consumers.'],
   aborted: ['Transaction aborted', 'bad', 'With read_committed, consumers skip its records.'],
 } as const
 
@@ -103,11 +103,11 @@ function Outcome({ way: { transaction }, address }: Props) {
 
 function Readers({ readers, hasMore, silent, offset }: Output<'GET /record/readers'> & { offset: number }) {
   const progressOf = (next: number | null) => {
-    if (next === null) return 'It has committed no offset here.'
-    if (next > offset) return `It has moved on to offset ${formatCount(next)}.`
+    if (next === null) return 'No committed offset for this partition.'
+    if (next > offset) return `Past this record, at offset ${formatCount(next)}.`
     return next === offset
-      ? 'This record is its next.'
-      : `It is ${plural(offset - next, 'offset')} before the record.`
+      ? 'Will read this record next.'
+      : `${plural(offset - next, 'offset')} behind this record.`
   }
   return (
     <>
@@ -120,11 +120,13 @@ function Readers({ readers, hasMore, silent, offset }: Output<'GET /record/reade
             tone={hasPassed ? 'good' : 'plain'}
           >
             {progressOf(next)}
-            {!hasPassed && members === 0 && ' It has no members.'}
+            {!hasPassed && members === 0 && ' The group has no members.'}
           </Stop>
         )
       })}
-      {readers.length === 0 && <Stop title="No group">No group that you may see reads this partition.</Stop>}
+      {readers.length === 0 && (
+        <Stop title="No groups">No group that you are authorized to see reads this partition.</Stop>
+      )}
       {hasMore && <p class="muted">More groups may read this partition.</p>}
       {silent.map(({ nodeId, message }) => (
         <p key={nodeId} class="muted">

@@ -68,15 +68,15 @@ export function Compose(props: {
       onClose={onClose}
     >
       <div class="fields">
-        <Field label="To the topic">
+        <Field label="Topic">
           <input name="topic" defaultValue={topic} required spellcheck={false} />
         </Field>
-        <Field label="To the partition">
+        <Field label="Partition">
           <input
             name="partition"
             type="number"
             min={0}
-            placeholder={original ? 'As before, for the same topic and key' : 'Chosen by the key'}
+            placeholder={original ? 'Unchanged if topic and key are the same' : 'Determined by the key'}
           />
         </Field>
       </div>
@@ -154,10 +154,10 @@ function PartEditor(props: {
   const { topic, part, was, draft, onChange } = props
   const title = part === 'key' ? 'Key' : 'Value'
   const isFixed = useMemo(() => draftOf(was ?? null) === UNCHANGED, [was])
-  const options = { ...(isFixed && { unchanged: 'Unchanged' }), ...PLAIN, schema: 'JSON, by a schema' }
+  const options = { ...(isFixed && { unchanged: 'Unchanged' }), ...PLAIN, schema: 'JSON with a schema' }
   const placeholders: Partial<Record<Draft['as'], string>> = {
-    null: part === 'key' ? 'null' : 'null: a tombstone, which deletes its key in a compacted topic',
-    unchanged: `The ${part} ${was?.isCut ? 'is too large for this field' : 'is not the text that is shown'}, and is sent as it is.`,
+    null: part === 'key' ? 'null' : 'null (a tombstone, which deletes the key in a compacted topic)',
+    unchanged: `The ${part} ${was?.isCut ? 'is too large to edit' : 'is not valid text'} and will be sent unchanged.`,
   }
   return (
     <div class="records-editor">
@@ -181,12 +181,12 @@ function PartEditor(props: {
           <Field label={`Subject of the ${part}`}>
             <input
               name={`${part}-subject`}
-              placeholder={was?.schema ? `Schema ${was.schema.id}, as before` : `${topic}-${part}`}
+              placeholder={was?.schema ? `Schema ${was.schema.id} (unchanged)` : `${topic}-${part}`}
             />
           </Field>
           {(was?.schema?.type ?? 'PROTOBUF') === 'PROTOBUF' && (
             <Field label="Protobuf message">
-              <input name={`${part}-message`} placeholder={was?.schema ? 'As before' : 'The first one'} />
+              <input name={`${part}-message`} placeholder={was?.schema ? 'Unchanged' : 'First message'} />
             </Field>
           )}
         </div>
@@ -202,7 +202,7 @@ function HeadersEditor({
   headers: readonly HeaderDraft[] | undefined
   onChange(headers: readonly HeaderDraft[]): void
 }) {
-  if (!headers) return <p class="muted">The headers cannot be edited here, and are sent as they are.</p>
+  if (!headers) return <p class="muted">The headers cannot be edited here and will be sent unchanged.</p>
   return (
     <div class="records-part">
       {headers.length > 0 && <h3>Headers</h3>}

@@ -44,7 +44,8 @@ export function RecordContents({ topic, record }: { topic: string; record: Shown
     <>
       {letter && (
         <Notice tone="warn">
-          This is a dead letter from <strong>{letter.topic}</strong>, by its {letter.writer} headers.{' '}
+          This is a dead letter from <strong>{letter.topic}</strong>, according to its {letter.writer}{' '}
+          headers.{' '}
           {letter.partition !== undefined && letter.offset !== undefined && (
             <a
               href={href('record', {
@@ -53,7 +54,7 @@ export function RecordContents({ topic, record }: { topic: string; record: Shown
                 offset: letter.offset,
               })}
             >
-              Follow the record that failed
+              Trace the original record
             </a>
           )}
           {letter.reason && <pre>{letter.reason}</pre>}
@@ -115,7 +116,7 @@ function Part({ topic, record, part }: { topic: string; record: Shown; part: 'ke
           <p class="sentence">{problem}</p>
         </Notice>
       )}
-      {isCut && <Notice>Only the first 64 KiB are shown. The download has all of it.</Notice>}
+      {isCut && <Notice>Showing the first 64 KiB. Download it to see the rest.</Notice>}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: users of a keyboard must be able to scroll */}
       <div class={`records-bytes records-${format}`} tabIndex={0}>
         {format === 'json' ? <JsonView text={text} /> : <pre>{format === 'hex' ? hexDump(text) : text}</pre>}

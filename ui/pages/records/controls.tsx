@@ -44,7 +44,7 @@ function TopicField({ topic }: { topic: string }) {
       <input
         list={list}
         defaultValue={topic}
-        placeholder="Name of a topic"
+        placeholder="Topic name"
         autocomplete="off"
         spellcheck={false}
         onFocus={() => setTyped(typed ?? '')}
@@ -85,7 +85,7 @@ export function Controls({ view, records }: { view: RecordsView; records: Record
 }
 
 function OriginFields({ origin: { from, at = 0 } }: Pick<RecordsView, 'origin'>) {
-  const options = { newest: 'Newest', oldest: 'Oldest', offset: 'An offset', time: 'A time' }
+  const options = { newest: 'Newest', oldest: 'Oldest', offset: 'Offset', time: 'Timestamp' }
   const anHourAgo = () => new Date(Date.now() - 3_600_000).toISOString().replace(/:\d\d\.\d+/, ':00')
   const choose = (choice: typeof from) =>
     setParameters({
@@ -150,14 +150,14 @@ function SearchForm({ selection, onRepeat }: Pick<RecordsView, 'selection'> & { 
           spellcheck={false}
           placeholder={
             language === 'text'
-              ? 'Text in a key, a value or a header'
+              ? 'Text in keys, values or headers'
               : 'value.total > 100 && headers["region"] == "eu"'
           }
           onInput={event => setPhrase(event.currentTarget.value)}
         />
       </Field>
       <Choice
-        label="Language of the search"
+        label="Search language"
         value={language}
         options={{ text: 'Text', filter: 'CEL' }}
         onChange={setLanguage}
@@ -229,7 +229,7 @@ function FieldChoices({ chosen, rows }: { chosen: readonly string[]; rows: Recor
       columns: (chosen.includes(path) ? chosen.filter(one => one !== path) : [...chosen, path]).join('\n'),
     })
   if (paths.length === 0)
-    return <p class="muted">The fields of values in JSON can become columns. These records have none.</p>
+    return <p class="muted">Fields of JSON values can be shown as columns, but these records have none.</p>
   return (
     <div class="records-fields">
       {paths.map(path => (

@@ -17,7 +17,7 @@ import { ExportButton, ImportButton, SendBack } from './transfer.tsx'
 import { useRecords } from './use-records.ts'
 import { placeOf, type RecordsView, type Shown, useRecordsView } from './view.ts'
 
-const ABOUT = 'Read, search and follow the records of a topic. Reading joins no group, and commits nothing.'
+const ABOUT = 'Browse, search and tail the records in a topic, without joining a group or committing offsets.'
 
 type Opened =
   | { kind: 'record'; record: Shown }
@@ -42,10 +42,10 @@ function TopicChoice() {
     { title: 'Size', kind: 'number', cell: ({ load }) => formatBytes(load.bytes) },
   ]
   const empty = listing.filter ? (
-    <Empty icon="search" title="No topic has this text in its name" />
+    <Empty icon="search" title="No matching topics" />
   ) : (
     <Empty icon="records" title="No topics yet">
-      <p>A topic is created with its first record:</p>
+      <p>Produce a record to create one:</p>
       <Command>echo hello | npx loggerhead produce greetings</Command>
     </Empty>
   )
@@ -90,8 +90,8 @@ function TopicRecords({ view }: { view: RecordsView }) {
       <Controls view={view} records={records} />
       {sent && (
         <Notice tone="good">
-          The record is in {sent.topic}, partition {sent.partition}, at offset {formatCount(sent.offset)}.{' '}
-          <a href={href('record', { ...sent })}>Follow its way</a>
+          Record written to {sent.topic}, partition {sent.partition}, offset {formatCount(sent.offset)}.{' '}
+          <a href={href('record', { ...sent })}>Trace this record</a>
         </Notice>
       )}
       <div class="records">
@@ -106,7 +106,9 @@ function TopicRecords({ view }: { view: RecordsView }) {
                   onClick={() => open({ kind: 'send-back', letters: letters.chosen })}
                 />
               )}
-              {letters.chooseAll && <ChangeButton label="Select all letters" onClick={letters.chooseAll} />}
+              {letters.chooseAll && (
+                <ChangeButton label="Select all dead letters" onClick={letters.chooseAll} />
+              )}
               <DisplayMenus view={view} records={records} />
             </div>
           </header>
@@ -179,9 +181,9 @@ function RecordDialog({ topic, record, open }: { topic: string; record: Shown; o
     <Dialog isWide title={`Offset ${formatCount(offset)} of partition ${partition}`} onClose={() => open()}>
       <div class="row records-about">
         <span class="muted">{timestamp < 0 ? 'No timestamp' : formatTime(timestamp, { withMs: true })}</span>
-        {isAborted && <Badge tone="bad">Its transaction was aborted</Badge>}
+        {isAborted && <Badge tone="bad">Transaction aborted</Badge>}
         <a class="button" href={href('record', { topic, partition, offset })}>
-          Follow its way
+          Trace this record
         </a>
         {letter && (
           <ChangeButton label="Send back" onClick={() => open({ kind: 'send-back', letters: [record] })} />

@@ -114,7 +114,9 @@ export function Status({ view: { isSearch, isLive }, records }: Props) {
     <div class="row records-status">
       {isLive && <Badge tone="good">● Live</Badge>}
       {progress && (isSearch || rows.length > 0 || !isRunning) && (
-        <strong>{plural(rows.length, isSearch ? 'hit' : 'record')}</strong>
+        <strong>
+          {plural(rows.length, isSearch ? 'match' : 'record', isSearch ? 'matches' : 'records')}
+        </strong>
       )}
       {!isSearch && !isLive && !isRunning && !!progress?.remaining && (
         <span class="muted">and {formatCount(progress.remaining)} more to load</span>
@@ -150,12 +152,14 @@ function Problems({ view, records: { progress, tail, tailError } }: Props) {
       {news?.unavailable.map(({ partitions, message }) => {
         const some = `${partitions.slice(0, 10).join(', ')}${partitions.length > 10 ? ', …' : ''}`
         return warn(
-          `The records of ${partitions.length === 1 ? 'partition' : 'partitions'} ${some} are missing: ${message}.`,
+          `Records from ${partitions.length === 1 ? 'partition' : 'partitions'} ${some} are missing: ` +
+            `${message}.`,
         )
       })}
       {failures &&
         warn(
-          `The search could not judge ${plural(failures.count, 'record')}. The first was in ${failures.first}`,
+          `The search could not evaluate ${plural(failures.count, 'record')}. The first failure was in ` +
+            `${failures.first}`,
         )}
     </>
   )
@@ -165,15 +169,15 @@ function NoRecords({ view: { selection, origin, isSearch, isLive }, records: { p
   if (progress?.unavailable.length)
     return (
       <Empty icon="warning" title="No records to show">
-        Some partitions cannot be read now.
+        Some partitions are currently unavailable.
       </Empty>
     )
   if (isSearch)
     return (
-      <Empty icon="search" title={progress?.remaining ? 'No hit so far' : 'No record matches'}>
+      <Empty icon="search" title={progress?.remaining ? 'No matches so far' : 'No matching records'}>
         {selection.filter
           ? 'A filter can use key, value, headers, partition, offset and timestamp.'
-          : 'Case and spaces must be as they were sent. For fields and patterns, choose CEL.'}
+          : 'Text search matches case and whitespace exactly. To match fields or patterns, choose CEL.'}
       </Empty>
     )
   return (
@@ -184,10 +188,10 @@ function NoRecords({ view: { selection, origin, isSearch, isLive }, records: { p
           ? 'Waiting for records'
           : origin.at === undefined
             ? 'No records yet'
-            : `No records from this ${origin.from} on`
+            : `No records at or after this ${origin.from}`
       }
     >
-      <p>Send one from this page, or from a terminal:</p>
+      <p>Send one from this page or from a terminal:</p>
       <Command>{`echo hello | npx loggerhead produce ${selection.topic}`}</Command>
     </Empty>
   )

@@ -28,16 +28,16 @@ export function ExportButton({ view: { selection, origin, isSearch } }: { view: 
       {isOpen && (
         <Dialog title="Export records" submit="Download" onSubmit={save} onClose={() => setOpen(false)}>
           <p>
-            The file has all committed records of{' '}
+            The file contains all committed records in{' '}
             {selection.partition !== undefined && `partition ${selection.partition} of `}
             <strong>{selection.topic}</strong>
-            {origin.at !== undefined && ` from the chosen ${origin.from} on`}
-            {isSearch && ' that this search finds'}, and not only those on the screen.
+            {origin.at !== undefined && ` from the selected ${origin.from} onwards`}
+            {isSearch && ' that match this search'}, not just those on screen.
           </p>
-          <Field label="Form">
+          <Field label="File format">
             <select name="form">
-              <option value="jsonl">JSON lines, which import without loss</option>
-              <option value="csv">CSV, decoded for a spreadsheet</option>
+              <option value="jsonl">JSON Lines (lossless, can be imported)</option>
+              <option value="csv">CSV (decoded, for spreadsheets)</option>
             </select>
           </Field>
         </Dialog>
@@ -65,7 +65,7 @@ export function ImportButton({ topic }: { topic: string }) {
         firstLine += lines.length
         setCount(sent)
       }
-      toast(`${plural(sent, 'record')} went into ${topic}.`)
+      toast(`Imported ${plural(sent, 'record')} into ${topic}.`)
     } catch (error) {
       if (sent === 0 || !(error instanceof ApiError)) throw error
       throw new Error(`${error.message}. All lines before line ${formatCount(firstLine)} were imported.`)
@@ -76,15 +76,15 @@ export function ImportButton({ topic }: { topic: string }) {
   }
   return (
     <DialogButton label="Import" icon="upload" title={`Import into ${topic}`} submit="Import" onSubmit={send}>
-      <Field label="File" hint="JSON lines, as Export and loggerhead consume --json write them.">
+      <Field label="File" hint="JSON Lines, as written by Export or loggerhead consume --json.">
         <input ref={picker} type="file" required />
       </Field>
       <label class="row">
-        <input type="checkbox" name="partitions" defaultChecked /> Keep the partition of each record
+        <input type="checkbox" name="partitions" defaultChecked /> Keep the original partitions
       </label>
       <label class="row">
-        <input type="checkbox" name="timestamps" defaultChecked /> Keep the timestamps, by which retention
-        deletes
+        <input type="checkbox" name="timestamps" defaultChecked /> Keep the original timestamps, which
+        retention is based on
       </label>
       {count > 0 && <Notice>{plural(count, 'record')} so far</Notice>}
     </DialogButton>
@@ -133,13 +133,13 @@ export function SendBack(props: {
     const { sent, unsent } = await request('POST /records/send-back', { topic, letters: places })
     const failed = new Set(unsent.map(placeOf))
     onSent(places.map(placeOf).filter(place => !failed.has(place)))
-    if (unsent.length === 0) return toast(`${plural(sent, 'record')} went back.`)
+    if (unsent.length === 0) return toast(`Sent ${plural(sent, 'record')} back.`)
     // A second attempt must not repeat those that were sent.
     setLetters(letters.filter(letter => failed.has(placeOf(letter))))
     const byReason = [...Map.groupBy(unsent, ({ reason }) => reason)]
     setReasons([
-      `${plural(sent, 'record')} went back.`,
-      ...byReason.map(([reason, { length }]) => `${formatCount(length)} did not: ${reason}.`),
+      `Sent ${plural(sent, 'record')} back.`,
+      ...byReason.map(([reason, { length }]) => `${formatCount(length)} failed: ${reason}.`),
     ])
     return false
   }
@@ -152,7 +152,10 @@ export function SendBack(props: {
           </li>
         ))}
       </ul>
-      <p class="muted">Every group that reads there gets the records again. The letters stay in {topic}.</p>
+      <p class="muted">
+        Every group that consumes these topics will receive the records again. The dead letters remain in{' '}
+        {topic}.
+      </p>
       {reasons.length > 0 && (
         <Notice tone="bad">
           {reasons.map(reason => (

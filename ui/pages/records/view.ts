@@ -9,11 +9,11 @@ export type RecordsView = ReturnType<typeof useRecordsView>
 type Format = NonNullable<Input<'GET /record'>['valueFormat']>
 
 export const FORMATS: Readonly<Record<Format, string>> = {
-  auto: 'Detect',
+  auto: 'Auto-detect',
   text: 'Text',
   json: 'JSON',
   hex: 'Hex',
-  schema: 'By its schema',
+  schema: 'Schema',
 }
 
 export function placeOf({ partition, offset }: Pick<Shown, 'partition' | 'offset'>): string {

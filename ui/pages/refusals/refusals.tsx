@@ -1,4 +1,4 @@
-/** The page Refusals: what the access rules have refused and why, and what they would decide now. */
+/** The page "Denied requests": what the access rules have refused and why, and what they would decide now. */
 import { useState } from 'preact/hooks'
 import type { Input, Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
@@ -28,12 +28,16 @@ export default function Refusals() {
   const { filter } = useListing()
   const refusals = useLive('GET /refusals', { filter })
   const empty = (
-    <Empty icon="check" title={filter ? 'No refusal matches' : 'Nothing was refused'}>
-      When a client gets an error such as <code>TOPIC_AUTHORIZATION_FAILED</code>, the reason appears here.
+    <Empty icon="check" title={filter ? 'No matching requests' : 'No denied requests'}>
+      When a client receives an error such as <code>TOPIC_AUTHORIZATION_FAILED</code>, the reason appears
+      here.
     </Empty>
   )
   return (
-    <Page title="Refusals" about="What the access rules have refused, on all brokers, and why.">
+    <Page
+      title="Denied requests"
+      about="Requests that failed authorization on any broker, and the reason for each."
+    >
       <Loaded query={refusals}>
         {({ rows, seesAll, since, silent }) =>
           since === null ? (
@@ -45,11 +49,14 @@ export default function Refusals() {
               <SilentBrokers silent={silent} />
               <Question seesAll={seesAll} />
               <Card
-                title={seesAll ? 'Recent refusals' : 'Your recent refusals'}
-                about={`Recorded since ${formatTime(since)}. Each broker keeps the last 50 of a user in memory.`}
-                actions={<Filter label="Filter refusals" />}
+                title={seesAll ? 'Recently denied' : 'Your denied requests'}
+                about={
+                  `Showing requests since ${formatTime(since)}. Each broker keeps the last 50 per user in ` +
+                  'memory.'
+                }
+                actions={<Filter label="Filter requests" />}
               >
-                <Table label="Refusals" rows={rows} keyOf={keyOf} columns={COLUMNS} empty={empty} />
+                <Table label="Denied requests" rows={rows} keyOf={keyOf} columns={COLUMNS} empty={empty} />
               </Card>
             </>
           )
@@ -66,13 +73,13 @@ function keyOf({ nodeId, user, id }: Refusal): string {
 
 const COLUMNS: Column<Refusal>[] = [
   {
-    title: 'Last',
+    title: 'Latest',
     cell: ({ at, count, nodeId }) => (
       <TwoLines second={`${plural(count, 'time')} on broker ${nodeId}`}>{formatTime(at)}</TwoLines>
     ),
   },
   {
-    title: 'Who',
+    title: 'User',
     cell: ({ user, host }) => (
       <TwoLines second={host}>
         <strong>{user}</strong>
@@ -80,18 +87,18 @@ const COLUMNS: Column<Refusal>[] = [
     ),
   },
   {
-    title: 'Wanted',
+    title: 'Operation',
     cell: row => (
       <>
         <code>{row.operation}</code> on <Resource {...row} />
       </>
     ),
   },
-  { title: 'Why', kind: 'wide', cell: row => <Reason {...row} /> },
+  { title: 'Reason', kind: 'wide', cell: row => <Reason {...row} /> },
   {
-    title: 'Now',
+    title: 'Status',
     kind: 'actions',
-    cell: row => (row.isAllowedNow ? <Badge tone="good">Allowed now</Badge> : <Remedy {...row} />),
+    cell: row => (row.isAllowedNow ? <Badge tone="good">Now allowed</Badge> : <Remedy {...row} />),
   },
 ]
 
@@ -103,21 +110,18 @@ function Remedy({ user, operation, resourceType, name, verdict }: Judged) {
 }
 
 const REASONS = {
-  allow: 'This rule allows it:',
-  deny: 'Denied by this rule, which beats every rule that allows:',
-  'no-rule': 'No rule allows it. This one would:',
-  'super-user': 'The setting super.users names this user, so no rule applies.',
-  unguarded: 'No rule names this resource, and allow.everyone.if.no.acl.found is true.',
-  administrators:
-    'This topic holds the state of a service. Only a user with ALTER on the cluster may use it.',
-  'no-authorizer': 'This broker checks no access rules.',
+  allow: 'Allowed by this ACL:',
+  deny: 'Denied by this ACL, which overrides any that allow it:',
+  'no-rule': 'No ACL allows it. This one would:',
+  'super-user': 'This user is listed in super.users, so ACLs do not apply.',
+  unguarded: 'No ACL matches this resource, and allow.everyone.if.no.acl.found is true.',
+  administrators: 'This topic stores the state of a service. Accessing it requires ALTER on the cluster.',
+  'no-authorizer': 'This broker does not check ACLs.',
 }
 
 function Reason({ user, operation, resourceType, name, verdict }: Judged) {
   if (!verdict)
-    return (
-      <span class="muted">The rules do not allow it. To see them, you need DESCRIBE on the cluster.</span>
-    )
+    return <span class="muted">The ACLs do not allow it. Viewing them requires DESCRIBE on the cluster.</span>
   const missing =
     verdict.reason === 'no-rule'
       ? ({
@@ -136,7 +140,8 @@ function Reason({ user, operation, resourceType, name, verdict }: Judged) {
     <div class={`refusals-reason ${missing ? 'refusals-missing' : ''}`}>
       <span>
         {missing && isImplied
-          ? `No rule allows it. This one would, or one for ${resourceType === 'TOPIC' ? 'READ or WRITE' : 'READ'}:`
+          ? 'No ACL allows it. This one would, as would one for ' +
+            `${resourceType === 'TOPIC' ? 'READ or WRITE' : 'READ'}:`
           : REASONS[verdict.reason]}
       </span>
       {rule && <RuleLine rule={rule} />}
@@ -155,7 +160,7 @@ function Question({ seesAll }: { seesAll: boolean }) {
     setParameters({ user: '', host: '', name: '', ...Object.fromEntries(fields) })
   }
   return (
-    <Card title={seesAll ? 'May this user do that?' : 'May I do that?'}>
+    <Card title={seesAll ? 'Check a user’s permission' : 'Check your permission'}>
       <form class="fields refusals-question" onSubmit={ask}>
         {seesAll && (
           <Field label="User">
@@ -186,7 +191,7 @@ function Question({ seesAll }: { seesAll: boolean }) {
           </Field>
         )}
         {seesAll && (
-          <Field label="From">
+          <Field label="Host">
             <input name="host" autocomplete="off" placeholder="your address" defaultValue={host} />
           </Field>
         )}
@@ -213,7 +218,8 @@ function Decision(question: Input<'GET /decision'>) {
             <div class="refusals-reason">
               <p>
                 <strong>{isAllowed ? 'Yes.' : 'No.'}</strong> From {host}, <Name>{user}</Name>{' '}
-                {isAllowed ? 'has' : 'lacks'} the right <code>{operation}</code> on <Resource {...judged} />.
+                {isAllowed ? 'has' : 'lacks'} the permission <code>{operation}</code> on{' '}
+                <Resource {...judged} />.
               </p>
               {(verdict || !isAllowed) && <Reason {...judged} />}
               <Remedy {...judged} />

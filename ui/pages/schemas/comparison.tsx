@@ -50,7 +50,7 @@ export function Comparison({ older, newer }: { older: Version | undefined; newer
       {rows.slice(0, limit).map(row =>
         typeof row === 'number' ? (
           <button key={row} type="button" class="quiet" onClick={() => setFolded(false)}>
-            Show the equal lines
+            Show unchanged lines
           </button>
         ) : (
           <>
@@ -74,7 +74,7 @@ function Heading({ version, id, registeredAt, isDeleted, note }: Version & { not
       <h3>Version {version}</h3>
       {isDeleted && <Badge tone="warn">Deleted</Badge>}
       <span class="muted">
-        id {id} · {formatTime(registeredAt)}
+        ID {id} · {formatTime(registeredAt)}
       </span>
       {note}
     </header>

@@ -45,7 +45,7 @@ function Register({ subject, base, title, onClose }: Props & { title: string; on
   const check = async () => setChecked({ proposal, verdict: await request('POST /subject/check', proposal) })
   const register = async () => {
     try {
-      toast(`The schema has the id ${(await change('POST /subject/versions', proposal)).id}.`)
+      toast(`Schema registered with ID ${(await change('POST /subject/versions', proposal)).id}.`)
       return navigate('subject', { name: proposal.subject })
     } catch (error) {
       if (!(error instanceof ApiError) || error.error !== 'INCOMPATIBLE_SCHEMA') throw error
@@ -153,7 +153,7 @@ function References({
             onInput={event => set({ name: event.currentTarget.value })}
           />
         </Field>
-        <Field label="Its subject">
+        <Field label="Referenced subject">
           <input
             required
             value={reference.subject}
@@ -185,7 +185,7 @@ function References({
 function Reasons({ reasons, total }: Verdict) {
   const shown = useRef<HTMLDivElement>(null)
   useEffect(() => shown.current?.scrollIntoView({ block: 'nearest' }), [reasons])
-  if (total === 0) return <Notice tone="good">The schema is valid, and compatible with the subject.</Notice>
+  if (total === 0) return <Notice tone="good">The schema is valid and compatible with the subject.</Notice>
   const { version } = reasons[0]!
   return (
     <div ref={shown}>

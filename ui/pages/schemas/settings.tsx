@@ -10,19 +10,19 @@ export const FORMATS = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf'
 
 export const MEANINGS: Readonly<Record<keyof Settings, Readonly<Record<string, string>>>> = {
   level: {
-    BACKWARD: 'A new version reads the records of the one before.',
-    BACKWARD_TRANSITIVE: 'A new version reads the records of all earlier ones.',
-    FORWARD: 'The version before reads the records of a new one.',
-    FORWARD_TRANSITIVE: 'All earlier versions read the records of a new one.',
-    FULL: 'A new version and the one before read each other.',
-    FULL_TRANSITIVE: 'A new version and all earlier ones read each other.',
-    NONE: 'New versions are not compared.',
+    BACKWARD: 'A new version can read data written with the previous one.',
+    BACKWARD_TRANSITIVE: 'A new version can read data written with all earlier ones.',
+    FORWARD: 'The previous version can read data written with a new one.',
+    FORWARD_TRANSITIVE: 'All earlier versions can read data written with a new one.',
+    FULL: 'Backward and forward compatible with the previous version.',
+    FULL_TRANSITIVE: 'Backward and forward compatible with all earlier versions.',
+    NONE: 'Compatibility is not checked.',
   },
   mode: {
     READWRITE: 'New versions are accepted.',
     READONLY: 'Nothing can be registered or deleted.',
-    READONLY_OVERRIDE: 'Nothing can be registered or deleted, whatever a subject says.',
-    IMPORT: 'New versions bring their own ids.',
+    READONLY_OVERRIDE: 'Nothing can be registered or deleted, regardless of subject settings.',
+    IMPORT: 'New versions specify their own IDs.',
   },
 }
 
@@ -42,13 +42,13 @@ export function SettingsButton({ subject, settings }: { subject: string; setting
     const changed = (name: keyof Settings) =>
       values(name) === present(name) ? undefined : values(name) || null
     await change('PUT /subject/settings', { subject, level: changed('level'), mode: changed('mode') })
-    toast('The settings are saved.')
+    toast('Settings saved.')
   }
   const title = subject === '' ? 'Defaults' : 'Settings'
   return (
     <DialogButton
       label={title}
-      title={`${title} of ${subject || 'all subjects'}`}
+      title={`${title} for ${subject || 'all subjects'}`}
       submit="Save"
       onSubmit={save}
     >
@@ -62,7 +62,7 @@ function Choice(props: { label: string; name: keyof Settings; first: string; can
   const { label, name, first, canInherit } = props
   const [value, setValue] = useState(first)
   return (
-    <Field label={label} hint={MEANINGS[name][value] ?? 'The subject follows the defaults of the registry.'}>
+    <Field label={label} hint={MEANINGS[name][value] ?? 'The subject uses the registry’s default.'}>
       <select name={name} value={value} onChange={event => setValue(event.currentTarget.value)}>
         {canInherit && <option value="">Default</option>}
         {Object.keys(MEANINGS[name]).map(one => (
@@ -78,7 +78,7 @@ function Choice(props: { label: string; name: keyof Settings; first: string; can
 export function StaleNotice() {
   return (
     <Notice tone="warn">
-      The leader of <code>_schemas</code> does not answer. This is what this broker has, and changes will
+      The leader of <code>_schemas</code> is not responding. Showing this broker’s local copy. Changes will
       fail.
     </Notice>
   )

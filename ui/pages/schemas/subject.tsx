@@ -118,7 +118,7 @@ function VersionChoice(props: {
         value={value ?? 'none'}
         onChange={event => setParameters({ against: '', [name]: event.currentTarget.value })}
       >
-        {name === 'against' && <option value="none">Nothing</option>}
+        {name === 'against' && <option value="none">None</option>}
         {versions.toReversed().map(one => (
           <option key={one} value={one}>
             Version {one}
@@ -135,8 +135,8 @@ function References({ version, references, referrers }: Version) {
     <a href={href('subject', { name: subject, version })}>{subject}</a>
   )
   const rows = [
-    ...references.map(one => ({ ...one, relation: 'Uses' })),
-    ...referrers.map(one => ({ ...one, name: '', relation: 'Is used by' })),
+    ...references.map(one => ({ ...one, relation: 'References' })),
+    ...referrers.map(one => ({ ...one, name: '', relation: 'Referenced by' })),
   ]
   if (rows.length === 0) return null
   return (
@@ -162,9 +162,7 @@ function DeleteButton(props: { subject: string; version?: number; isPermanent: b
   const label = `Delete ${version === undefined ? 'subject' : `version ${version}`}${isPermanent ? ' permanently' : ''}`
   const remove = async () => {
     await change('DELETE /subject', { subject, version, isPermanent })
-    toast(
-      `The ${version === undefined ? 'subject' : 'version'} is deleted${isPermanent ? ' permanently' : ''}.`,
-    )
+    toast(`${version === undefined ? 'Subject' : 'Version'} deleted${isPermanent ? ' permanently' : ''}.`)
     if (isPermanent && isLast) navigate('schemas')
   }
   return (
@@ -179,8 +177,10 @@ function DeleteButton(props: { subject: string; version?: number; isPermanent: b
     >
       <p>
         {isPermanent
-          ? 'Consumers can then no longer read the records that were written with it, unless another subject has the same schema. This cannot be undone.'
-          : 'This is a soft deletion. Consumers still find a schema by its id, and you can delete it permanently afterwards.'}
+          ? 'Consumers will no longer be able to decode records written with it, unless another subject ' +
+            'has the same schema. This cannot be undone.'
+          : 'This is a soft delete. Consumers can still look up the schema by ID, and you can delete it ' +
+            'permanently later.'}
       </p>
     </DialogButton>
   )

@@ -32,7 +32,7 @@ const COLUMNS: Column<Row>[] = [
       ),
   },
   { title: 'Versions', kind: 'number', cell: ({ summary }) => formatCount(summary?.versions) },
-  { title: 'Latest id', kind: 'number', cell: ({ summary }) => summary?.id },
+  { title: 'Latest ID', kind: 'number', cell: ({ summary }) => summary?.id },
   { title: 'Registered', kind: 'number', cell: ({ summary }) => formatTime(summary?.registeredAt) },
 ]
 
@@ -45,7 +45,7 @@ export default function Subjects() {
   return (
     <Page
       title="Schemas"
-      about="A subject has the versions of one schema. The registry refuses a version that would break its readers."
+      about="A subject holds the versions of one schema. The registry rejects incompatible versions."
       actions={
         data && (
           <>
@@ -88,13 +88,13 @@ export default function Subjects() {
 }
 
 function NoSubjects({ isFiltered }: { isFiltered: boolean }) {
-  if (isFiltered) return <Empty icon="search" title="No subject matches" />
+  if (isFiltered) return <Empty icon="search" title="No matching subjects" />
   return (
     <Empty icon="schemas" title="No schemas yet">
       <p>
-        Serializers register their Avro, Protobuf or JSON schemas here when they first send a record. The
-        values of the topic <code>orders</code> have the subject <code>orders-value</code>. You see a subject
-        if you may describe its topic.
+        Serializers register their Avro, Protobuf or JSON schemas here when they first send a record. Values
+        in the topic <code>orders</code> use the subject <code>orders-value</code>. You can see a subject if
+        you have DESCRIBE on its topic.
       </p>
     </Empty>
   )

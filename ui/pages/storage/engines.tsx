@@ -9,14 +9,14 @@ type Description = Extract<Output<'GET /engines'>['engines'], { value: unknown }
 
 const TITLES = {
   groups: 'Groups, offsets and transactions',
-  keys: 'The key-value store',
-  regions: 'The other regions of the key-value store',
+  keys: 'Key-value store',
+  regions: 'Other regions of the key-value store',
 }
 
 const ABOUT = {
-  lsm: 'An LSM tree. A full memtable becomes a table of level 0, and a full level is merged into the next one.',
-  btree: 'A B+tree. The bars show how full some of its pages in memory are.',
-  memory: 'This engine keeps everything in memory, and is filled from the log at each start.',
+  lsm: 'An LSM tree. A full memtable is flushed to a level 0 table, and a full level is merged into the next.',
+  btree: 'A B+tree. The bars show how full a sample of its cached pages is.',
+  memory: 'This engine keeps all data in memory and is rebuilt from the log at startup.',
 }
 
 const percent = (ratio: number) => `${Math.round(100 * ratio)} %`
@@ -32,9 +32,10 @@ export function Engine({ engine }: { engine: Description }) {
       <Facts
         items={{
           Size: `${formatBytes(diskBytes)} on disk, ${formatBytes(memoryBytes)} in memory`,
-          Written: `${formatBytes(writtenBytes)} of data and ${formatBytes(diskWrittenBytes)} to files, since it was opened`,
-          Cache:
-            lookups > 0 && `${percent(cacheHits / lookups)} of ${plural(lookups, 'lookup')} found in memory`,
+          Written:
+            `${formatBytes(writtenBytes)} of data, ${formatBytes(diskWrittenBytes)} written to files ` +
+            'since the engine was opened',
+          Cache: lookups > 0 && `${percent(cacheHits / lookups)} hit rate over ${plural(lookups, 'lookup')}`,
         }}
       />
     </Card>
@@ -68,7 +69,7 @@ function Lsm({ memtableBytes, memtableBytesMax, levels, compaction }: LsmShape) 
         ))}
       </ul>
       <p class="storage-legend muted">
-        <span class="storage-cleaned">a table</span>
+        <span class="storage-cleaned">table</span>
         <span class="storage-expired">being merged</span>
         <span>
           {!compaction && 'No merge is running.'}
@@ -121,8 +122,9 @@ function Btree({ depth, levels, pageBytes, pageCount, freePages }: BtreeShape) {
         })}
       </ul>
       <p>
-        {depth === null ? 'Its root is not in memory.' : `A lookup passes ${plural(depth, 'page')}.`} The file
-        has {plural(pageCount, 'page')} of {formatBytes(pageBytes)}, with {formatCount(freePages)} free.
+        {depth === null ? 'The root page is not cached.' : `A lookup reads ${plural(depth, 'page')}.`} The
+        file contains {plural(pageCount, 'page')} of {formatBytes(pageBytes)}, with {formatCount(freePages)}{' '}
+        free.
       </p>
     </>
   )

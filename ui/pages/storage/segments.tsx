@@ -9,7 +9,7 @@ type Segment = Log['segments'][number]
 
 const STATES = {
   deleted: 'before the log start',
-  expired: 'retention takes it next',
+  expired: 'due for deletion',
   cleaned: 'compacted',
   sealed: 'sealed',
   active: 'active',
@@ -30,12 +30,12 @@ export function Segments({ log, isLeader }: { log: Log; isLeader: boolean }) {
   if (log.endOffset === 0)
     return (
       <Empty icon="storage" title="This log has no records yet">
-        The first record creates its first segment, which can grow to {formatBytes(log.segmentBytes)}.
+        The first record creates a segment, which can grow to {formatBytes(log.segmentBytes)}.
       </Empty>
     )
   const expired = segments.filter(({ state }) => state === 'expired')
   const present = Object.entries(STATES).filter(([name]) => segments.some(({ state }) => state === name))
-  const summary = `${plural(sumOf(segments, 'count'), 'segment')} with ${formatBytes(log.sizeBytes)}`
+  const summary = `${plural(sumOf(segments, 'count'), 'segment')}, ${formatBytes(log.sizeBytes)}`
   return (
     <>
       {log.tier && <Tiers log={log} tier={log.tier} />}
@@ -116,13 +116,13 @@ function historyOf({ retention, startOffset }: NonNullable<Log['tier']>): string
   const { ms = null, bytes = null } = retention ?? {}
   const limits = [
     ms !== null && `they are ${formatDuration(ms)} old (retention.ms)`,
-    bytes !== null && `both tiers have ${formatBytes(bytes)} without them (retention.bytes)`,
+    bytes !== null && `both tiers hold ${formatBytes(bytes)} without them (retention.bytes)`,
   ].filter(Boolean)
   const rule =
     limits.length > 0
-      ? `The oldest records go when ${limits.join(', or when ')}.`
-      : 'It has no limit of age or size.'
-  return [`The partition begins at offset ${formatCount(startOffset)}.`, rule]
+      ? `The oldest records are deleted when ${limits.join(', or when ')}.`
+      : 'There is no time or size limit.'
+  return [`The partition starts at offset ${formatCount(startOffset)}.`, rule]
 }
 
 function retentionOf(
@@ -130,46 +130,54 @@ function retentionOf(
   expired: readonly Segment[],
   isLeader: boolean,
 ): string[] {
-  if (!retention) return ['Retention deletes nothing here.', 'The cleanup.policy does not include delete.']
+  if (!retention)
+    return ['Retention does not apply to this log.', 'Its cleanup.policy does not include delete.']
   const { ms, bytes, expiresInMs, nextRoundInMs, nextStartOffset } = retention
   const local = tier ? 'local.' : ''
   const limits = [
     ms !== null && `its newest record is ${formatDuration(ms)} old (${local}retention.ms)`,
-    bytes !== null && `the log has ${formatBytes(bytes)} without it (${local}retention.bytes)`,
+    bytes !== null && `the log holds ${formatBytes(bytes)} without it (${local}retention.bytes)`,
   ].filter(Boolean)
-  if (limits.length === 0) return ['Retention keeps everything.', 'It has no limit of age or size.']
-  const rule = `The oldest segment goes when ${limits.join(', or when ')}.${tier ? ' It stays until it is in the bucket.' : ''}`
-  if (!isLeader) return ['This replica deletes what its leader has deleted.', rule]
+  if (limits.length === 0) return ['Records are kept indefinitely.', 'There is no time or size limit.']
+  const rule =
+    'The oldest segment is deleted when ' +
+    `${limits.join(', or when ')}.${tier ? ' It is always kept until it has been uploaded.' : ''}`
+  if (!isLeader) return ['This replica deletes segments after its leader does.', rule]
   const check = `in ${formatDuration(Math.max(1_000, nextRoundInMs))}`
   if (expired.length > 0) {
-    const taken = `${plural(sumOf(expired, 'count'), 'segment')} with ${formatBytes(sumOf(expired, 'bytes'))}`
-    const start = `The log${tier ? ' on the disk' : ''} then begins at offset ${formatCount(nextStartOffset)}.`
-    return [`The next check, ${check}, takes ${taken}.`, start, rule]
+    const taken = `${plural(sumOf(expired, 'count'), 'segment')} (${formatBytes(sumOf(expired, 'bytes'))})`
+    const start = `The ${tier ? 'local ' : ''}log will then start at offset ${formatCount(nextStartOffset)}.`
+    return [`The next check, ${check}, will delete ${taken}.`, start, rule]
   }
   const next = `The next check is ${check}.`
   if (tier && expiresInMs !== null && expiresInMs <= 0)
-    return ['The oldest segment waits for its upload.', rule, next]
-  if (expiresInMs === null) return [`Nothing is due. The log has ${formatBytes(sizeBytes)}.`, rule, next]
+    return ['The oldest segment is waiting to be uploaded.', rule, next]
+  if (expiresInMs === null)
+    return [`Nothing is due for deletion. The log holds ${formatBytes(sizeBytes)}.`, rule, next]
   return [`The oldest segment expires in ${formatDuration(Math.max(0, expiresInMs))}.`, rule, next]
 }
 
 function compactionOf({ compaction, startOffset, tier }: Log): string[] {
   if (!compaction)
-    return ['This log is not compacted.', 'It keeps all records of a key until retention takes them.']
+    return ['This log is not compacted.', 'Every record of a key is kept until retention deletes it.']
   if (tier)
-    return ['Only the bucket is compacted.', 'The leader compacts records after they have left the disk.']
+    return [
+      'Only uploaded data is compacted.',
+      'The leader compacts records in the bucket after their local copy is deleted.',
+    ]
   const { isEnabled, cleanedTo, dirtyBytes, dirtyRatio, dirtyRatioMin, isDue } = compaction
   const percent = (ratio: number) => `${Math.round(100 * ratio)} %`
   const cleaned =
     cleanedTo > startOffset
       ? `Below offset ${formatCount(cleanedTo)}, each key has at most one record.`
-      : 'Nothing is compacted yet.'
-  if (!isEnabled) return [cleaned, 'The cleaner is off (log.cleaner.enable).']
-  if (dirtyBytes === 0) return [cleaned, 'No segment waits for the cleaner. It never changes the active one.']
-  const dirty = `${formatBytes(dirtyBytes)} wait for the cleaner, which is ${percent(dirtyRatio)} of what it may rewrite.`
+      : 'Nothing has been compacted yet.'
+  if (!isEnabled) return [cleaned, 'The log cleaner is disabled (log.cleaner.enable).']
+  if (dirtyBytes === 0)
+    return [cleaned, 'No segments are waiting for compaction. The active segment is never compacted.']
+  const dirty = `${formatBytes(dirtyBytes)} awaiting compaction, which is ${percent(dirtyRatio)} of the cleanable log.`
   const next = isDue
-    ? 'A round is due.'
-    : `It begins above ${percent(dirtyRatioMin)} (min.cleanable.dirty.ratio).`
+    ? 'Compaction is due.'
+    : `Compaction starts above ${percent(dirtyRatioMin)} (min.cleanable.dirty.ratio).`
   return [cleaned, dirty, next]
 }
 

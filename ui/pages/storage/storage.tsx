@@ -36,7 +36,7 @@ export default function Storage() {
   return (
     <Page
       title="Storage"
-      about="Records are in the segments of logs. Offsets and keys are also in storage engines."
+      about="The log segments that hold records, and the storage engines that hold offsets and keys."
     >
       <Tabs
         tabs={{
@@ -121,9 +121,9 @@ function Engines() {
             engines.value.map((engine, index) => <Engine key={index} engine={engine} />)
           ) : (
             <Card>
-              <Empty icon="storage" title="No engine is open">
-                A broker opens one when it first coordinates a group, or when a client first uses the
-                key-value store.
+              <Empty icon="storage" title="No storage engines are open">
+                A broker opens one when it first coordinates a group or a client first uses the key-value
+                store.
               </Empty>
             </Card>
           )}

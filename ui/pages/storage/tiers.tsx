@@ -50,7 +50,7 @@ export function Tiers({ log, tier }: { log: Log; tier: Tier }) {
 }
 
 function uploadOf(waiting: Tier['waiting'], isComplete: boolean): string {
-  if (isComplete) return 'Nothing waits for its upload.'
-  if (!waiting || waiting.bytes === 0) return 'The newest records are only on the disk.'
-  return `${formatBytes(waiting.bytes)} have waited ${formatDuration(waiting.ms)} for their upload.`
+  if (isComplete) return 'All records have been uploaded.'
+  if (!waiting || waiting.bytes === 0) return 'The newest records are only on local disk.'
+  return `${formatBytes(waiting.bytes)} waiting to be uploaded for ${formatDuration(waiting.ms)}.`
 }

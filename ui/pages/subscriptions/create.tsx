@@ -22,8 +22,8 @@ export function CreateSubscription() {
       {created && (
         <Dialog title="Copy the secret now" onClose={() => navigate('subscription', { name: created.name })}>
           <p class="muted">
-            The sink needs it to check that a request comes from this broker, with any library for Standard
-            Webhooks. It is shown only this once.
+            The sink uses this secret to verify requests from the broker, with any Standard Webhooks library.
+            It will not be shown again.
           </p>
           <Code>{created.secret ?? ''}</Code>
         </Dialog>
@@ -43,7 +43,7 @@ function Fields() {
           <input name="topics" required autocomplete="off" placeholder="orders, refunds" />
         </Field>
       </div>
-      <Field label="Sink" hint="The URL that gets each event with a POST.">
+      <Field label="Sink" hint="The URL that receives each event as a POST request.">
         <input
           name="sink"
           type="url"
@@ -53,27 +53,27 @@ function Fields() {
         />
       </Field>
       <div class="fields">
-        <Field label="Begin with">
+        <Field label="Start from">
           <select name="from">
             <option value="latest">The next event</option>
             <option value="earliest">The oldest event</option>
           </select>
         </Field>
-        <Field label="Order">
+        <Field label="Ordering">
           <select name="ordering">
-            <option value="none">Any order</option>
-            <option value="partition">That of each partition</option>
+            <option value="none">Unordered</option>
+            <option value="partition">Ordered per partition</option>
           </select>
         </Field>
       </div>
       <Field label="Format">
         <select name="format">
-          <option value="structured">CloudEvent, as one JSON object</option>
-          <option value="binary">CloudEvent, with its attributes in headers</option>
-          <option value="raw">Only the value of the record</option>
+          <option value="structured">Structured CloudEvent (one JSON object)</option>
+          <option value="binary">Binary CloudEvent (attributes in headers)</option>
+          <option value="raw">Raw record value</option>
         </select>
       </Field>
-      <Field label="Filter" hint="Without a filter, the sink gets all events.">
+      <Field label="Filter" hint="Leave empty to deliver all events.">
         <textarea name="filters" rows={2} placeholder={'{ "prefix": { "type": "order." } }'} />
       </Field>
     </>
@@ -99,6 +99,6 @@ function parseFilters(text: string): unknown[] {
   try {
     return [JSON.parse(text.trim() || '[]')].flat()
   } catch {
-    throw new Error('Write the filter as JSON, such as { "cel": "data.total > 99" }.')
+    throw new Error('The filter must be JSON, such as { "cel": "data.total > 99" }.')
   }
 }

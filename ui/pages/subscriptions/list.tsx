@@ -12,17 +12,17 @@ export default function Subscriptions() {
   const listing = useListing()
   const query = useLive('GET /subscriptions', listing)
   const empty = listing.filter ? (
-    <Empty icon="search" title="No subscription has this name" />
+    <Empty icon="search" title="No matching subscriptions" />
   ) : (
     <Empty icon="subscriptions" title="No subscriptions yet">
-      Give the broker a topic and a URL, and it calls that URL for each event. It signs its requests, tries
-      again if they fail, and keeps what never arrives as dead letters.
+      A subscription delivers each event in a topic to a URL. The broker signs its requests, retries failures
+      and keeps undeliverable events as dead letters.
     </Empty>
   )
   return (
     <Page
       title="Subscriptions"
-      about="Webhooks: the topics that the broker pushes to other services, and how far it has come."
+      about="Webhooks that push topics to other services, and their delivery progress."
       actions={query.data && <CreateSubscription />}
     >
       <Loaded query={query}>
@@ -69,7 +69,7 @@ function columnsOf(rows: readonly Subscription[]): Column<Subscription>[] {
       cell: ({ topics, sink }) => <span class="muted">{`${topics.join(', ')} → ${new URL(sink).host}`}</span>,
     },
     {
-      title: 'Waiting',
+      title: 'Pending',
       kind: 'number',
       cell: row => (
         <MeteredFigure value={waiting(row)} max={most} tone="warn">
@@ -113,7 +113,7 @@ const MIRROR_COLUMNS: Column<Output<'GET /mirrors'>['rows'][number]>[] = [
 function Mirrors() {
   const { rows = [], total = 0 } = useLive('GET /mirrors', {}, 5_000).data ?? {}
   if (total === 0) return null
-  const rest = total > rows.length ? ` These are the first ${rows.length}.` : ''
+  const rest = total > rows.length ? ` Showing the first ${rows.length}.` : ''
   return (
     <Card
       title={plural(total, 'mirror')}

@@ -40,8 +40,8 @@ function Actions({ name, deadLetterTopic, status }: Subscription) {
   const isPaused = status.state === 'paused'
   const test = async () => {
     const attempt = await change('POST /subscription/test', { name })
-    if (attempt.status === 0) throw new Error(`The sink has not responded: ${attempt.response}`)
-    toast(`The sink has responded with status ${attempt.status}.`, isDelivered(attempt) ? 'good' : 'bad')
+    if (attempt.status === 0) throw new Error(`The sink did not respond: ${attempt.response}`)
+    toast(`The sink responded with status ${attempt.status}.`, isDelivered(attempt) ? 'good' : 'bad')
   }
   return (
     <>
@@ -55,13 +55,13 @@ function Actions({ name, deadLetterTopic, status }: Subscription) {
         <DialogButton
           label="Redrive"
           icon="rebalances"
-          title="Send the dead letters again"
-          submit="Send again"
+          title="Redrive the dead letters"
+          submit="Redeliver"
           onSubmit={() => change('POST /subscription/action', { name, action: 'redrive' })}
         >
           <p class="muted">
-            The sink gets the letters in {deadLetterTopic} that no earlier redrive has sent. Other readers of
-            the topics do not see them again.
+            The sink will receive the dead letters in {deadLetterTopic} that have not been redriven yet. Other
+            consumers of the topics will not see them again.
           </p>
         </DialogButton>
       )}
@@ -74,11 +74,11 @@ function Actions({ name, deadLetterTopic, status }: Subscription) {
         confirm={name}
         onSubmit={async () => {
           await change('DELETE /subscription', { name })
-          toast('The subscription is deleted.')
+          toast('Subscription deleted.')
           navigate('subscriptions')
         }}
       >
-        <p class="muted">This deletes its position, its retries and its secret. Its dead letters stay.</p>
+        <p class="muted">This deletes its position, pending retries and secret. Its dead letters are kept.</p>
       </DialogButton>
     </>
   )
@@ -96,17 +96,17 @@ function Troubles({ status: { state, reason, job, lost, dropped, filterErrors } 
       )}
       {lost > 0 && (
         <Notice tone="bad">
-          The sink has missed {plural(lost, 'record')}, which the topic had deleted before their turn.
+          The sink missed {plural(lost, 'record')}, deleted from the topic before delivery.
         </Notice>
       )}
       {dropped > 0 && <Notice tone="warn">Dropped without a dead letter: {plural(dropped, 'event')}.</Notice>}
       {filterErrors > 0 && (
-        <Notice tone="warn">Skipped because a filter has failed: {plural(filterErrors, 'event')}.</Notice>
+        <Notice tone="warn">Skipped because of a filter error: {plural(filterErrors, 'event')}.</Notice>
       )}
       {job && job.remaining > 0 && (
         <Notice tone="accent">
           <span class="row">
-            A {job.kind} has passed {formatCount(done)} of {plural(job.total, 'record')}.
+            The {job.kind} has processed {formatCount(done)} of {plural(job.total, 'record')}.
             <Meter value={done} max={job.total} />
           </span>
         </Notice>
@@ -123,14 +123,14 @@ function Figures({ deadLetterTopic: topic, status }: Subscription) {
       items={[
         { label: 'State', value: text, tone, note: `on broker ${status.broker}` },
         {
-          label: 'Waiting',
+          label: 'Pending',
           value: formatCount(backlog + retries),
-          note: retries > 0 ? `${formatCount(retries)} of them for a retry` : 'events in the backlog',
+          note: retries > 0 ? `${formatCount(retries)} awaiting a retry` : 'events in the backlog',
         },
         {
           label: 'Oldest',
           value: formatDuration(status.oldestEventAgeMs),
-          note: 'event that waits',
+          note: 'pending event',
         },
         {
           label: 'Delivered',
@@ -142,7 +142,11 @@ function Figures({ deadLetterTopic: topic, status }: Subscription) {
           value: formatCount(deadLetters),
           tone: deadLetters > 0 ? 'warn' : undefined,
           note:
-            topic && deadLetters > 0 ? <a href={href('records', { topic })}>Read them</a> : 'events given up',
+            topic && deadLetters > 0 ? (
+              <a href={href('records', { topic })}>View them</a>
+            ) : (
+              'undeliverable events'
+            ),
         },
       ]}
     />
@@ -159,7 +163,7 @@ const ATTEMPT_COLUMNS: Column<Attempt>[] = [
     title: 'Event',
     cell: ({ topic, partition, offset }) =>
       topic === '' ? (
-        <span class="muted">a test event</span>
+        <span class="muted">test event</span>
       ) : (
         <a
           href={href('records', { topic, partition, from: offset })}
@@ -167,7 +171,7 @@ const ATTEMPT_COLUMNS: Column<Attempt>[] = [
       ),
   },
   { title: 'Attempt', kind: 'number', isMinor: true, cell: row => row.attempt },
-  { title: 'Took', kind: 'number', isMinor: true, cell: row => formatDuration(row.durationMs) },
+  { title: 'Duration', kind: 'number', isMinor: true, cell: row => formatDuration(row.durationMs) },
   {
     title: 'Response',
     kind: 'wide',
@@ -180,12 +184,13 @@ function Attempts({ name, status: { state, retries } }: Subscription) {
   const retry = () => change('POST /subscription/action', { name, action: 'retry' })
   const empty = (
     <Empty icon="clock" title="No recent attempts">
-      Each request to the sink appears here with its response. A test event shows whether the sink is ready.
+      Requests to the sink appear here with their responses. Send a test event to check that the sink is
+      ready.
     </Empty>
   )
   return (
     <Card
-      title="The last attempts"
+      title="Recent attempts"
       actions={
         state !== 'paused' && retries > 0 && <ChangeButton label="Retry now" icon="clock" onClick={retry} />
       }
@@ -219,17 +224,18 @@ function Options(subscription: Subscription) {
           Sink: <code>{sink}</code>,
           Filters: filters.length > 0 ? <code>{JSON.stringify(filters)}</code> : 'none',
           Format: subscription.format,
-          Order: subscription.ordering === 'partition' ? 'that of each partition' : 'any',
-          'Retries after': retry.join(', ') || 'none',
+          Ordering: subscription.ordering === 'partition' ? 'per partition' : 'any',
+          'Retry delays': retry.join(', ') || 'none',
           Timeout: subscription.timeout,
-          Requests: `at most ${subscription.concurrency} at the same time${rate ? `, and ${rate} in a second` : ''}`,
+          Requests: `up to ${subscription.concurrency} concurrent${rate ? `, ${rate} per second` : ''}`,
           Headers: headerNames.length > 0 && headerNames.join(', '),
           'Dead letters': subscription.deadLetterTopic ?? 'dropped',
           'Runs as': user,
         }}
       />
       <p class="muted">
-        To change them, use <code>loggerhead subscription create {name} --replace</code> with all options.
+        To change these options, run <code>loggerhead subscription create {name} --replace</code> with the
+        full set of options.
       </p>
     </Card>
   )

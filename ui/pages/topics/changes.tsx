@@ -13,14 +13,14 @@ export function AddPartitions({ name, count }: { name: string; count: number }) 
       onSubmit={async values => {
         const partitions = Number(values('partitions'))
         await change('PATCH /topic', { name, partitions })
-        toast(`${name} has ${plural(partitions, 'partition')} now.`)
+        toast(`${name} now has ${plural(partitions, 'partition')}.`)
       }}
     >
       <p class="muted">
-        Afterwards, producers may send a key to another partition than before. A topic can never lose
-        partitions.
+        Producers may then map existing keys to different partitions. The number of partitions cannot be
+        reduced later.
       </p>
-      <Field label="Partitions in all" hint={`The topic has ${plural(count, 'partition')}.`}>
+      <Field label="Total partitions" hint={`The topic currently has ${plural(count, 'partition')}.`}>
         <input name="partitions" type="number" required min={count + 1} defaultValue={count + 1} />
       </Field>
     </DialogButton>
@@ -41,10 +41,12 @@ export function DeleteRecords({ name, count }: { name: string; count: number }) 
           partition: numberIn('partition'),
           before: numberIn('before'),
         })
-        toast('The records are deleted.')
+        toast('Records deleted.')
       }}
     >
-      <p class="muted">The oldest records go for good. The topic stays, and its offsets go on counting.</p>
+      <p class="muted">
+        This permanently deletes the oldest records. The topic is kept, and its offsets are not reset.
+      </p>
       <div class="fields">
         <Field label="Partition">
           <input name="partition" type="number" min={0} max={count - 1} placeholder="All" />
@@ -67,11 +69,11 @@ export function DeleteTopic({ name }: { name: string }) {
       confirm={name}
       onSubmit={async () => {
         await change('DELETE /topic', { name })
-        toast(`The topic ${name} is deleted.`)
+        toast(`Topic ${name} deleted.`)
         navigate('topics')
       }}
     >
-      <p class="muted">This deletes all its records and settings, and the offsets that groups have in it.</p>
+      <p class="muted">This deletes the topic’s records and settings, and all group offsets for it.</p>
     </DialogButton>
   )
 }

@@ -37,18 +37,14 @@ export default function Topics() {
     </>
   )
   const empty = listing.filter ? (
-    <Empty icon="search" title="No topic has this name" />
+    <Empty icon="search" title="No matching topics" />
   ) : (
     <Empty icon="topics" title="No topics yet">
-      A topic is a log of records with a name. Create one here, or let a producer write to it.
+      A topic is a named log of records. Create one here, or produce a record to it.
     </Empty>
   )
   return (
-    <Page
-      title="Topics"
-      about="The topics that you may see, with their size and their traffic."
-      actions={<CreateTopic />}
-    >
+    <Page title="Topics" about="Topics with their size and throughput." actions={<CreateTopic />}>
       <SilentBrokers silent={query.data?.silent ?? []} />
       <Card title={query.data ? plural(query.data.total, 'topic') : 'Topics'} actions={controls}>
         <Loaded query={query}>
@@ -85,7 +81,7 @@ function CreateTopic() {
           <input name="replicas" type="number" min={1} placeholder="Default" />
         </Field>
       </div>
-      <Field label="Settings" hint="One in each line. You can change them later.">
+      <Field label="Settings" hint="One per line. You can change them later.">
         <textarea name="configs" rows={3} placeholder={'cleanup.policy=compact\nretention.ms=86400000'} />
       </Field>
     </DialogButton>
@@ -99,11 +95,12 @@ async function create(values: Values): Promise<void> {
     .filter(line => line.trim() !== '')
   const configs = lines.map(line => {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(line) ?? []
-    if (name === undefined || value === undefined) throw new Error(`Write the setting ${line} as name=value.`)
+    if (name === undefined || value === undefined)
+      throw new Error(`Invalid setting ${line}: expected name=value.`)
     return { name: name.trim(), value: value.trim() }
   })
   const [partitions, replicas] = ['partitions', 'replicas'].map(field => Number(values(field)) || undefined)
   await change('POST /topics', { name, partitions, replicas, configs })
-  toast(`The topic ${name} is created.`)
+  toast(`Topic ${name} created.`)
   navigate('topic', { name })
 }

@@ -59,9 +59,9 @@ function Figures(topic: Described) {
     <Stats
       items={[
         { label: 'Partitions', value: formatCount(partitions), note: health },
-        { label: 'Replicas', value: replicas, note: 'of each partition' },
-        { label: 'Records', value: recordsText(topic), note: 'counted by their offsets' },
-        { label: 'Size', value: sizeText(topic), note: 'of one copy' },
+        { label: 'Replicas', value: replicas, note: 'per partition' },
+        { label: 'Records', value: recordsText(topic), note: 'counted by offset' },
+        { label: 'Size', value: sizeText(topic), note: 'before replication' },
       ]}
     />
   )
@@ -119,7 +119,7 @@ function Replicas({ leader, replicas, inSync }: PartitionRow) {
         const isBehind = leader >= 0 && !inSync.includes(id)
         return (
           <Badge key={id} tone={isBehind ? 'warn' : 'plain'}>
-            {isBehind ? `${id} is behind` : id}
+            {isBehind ? `${id} out of sync` : id}
           </Badge>
         )
       })}
@@ -134,8 +134,8 @@ function Readers({ name }: { name: string }) {
   return (
     <Card>
       <GroupList query={query} without="Topics">
-        <Empty icon="groups" title="No group reads this topic">
-          A group appears here when it has committed an offset in the topic.
+        <Empty icon="groups" title="No groups consume this topic">
+          A group appears here once it commits an offset for this topic.
         </Empty>
       </GroupList>
     </Card>

@@ -15,9 +15,9 @@ export function Traffic({ topic }: { topic?: string }) {
     }
   }, [data])
   const note = data?.isOverLimit
-    ? 'Incomplete: a broker has more topics with traffic than it keeps a history for.'
+    ? 'Incomplete: a broker has more active topics than it can keep history for.'
     : data?.partialUntilMs != null &&
-      `Incomplete until ${clockOf(data.partialUntilMs)}: the history of a broker is missing.`
+      `Incomplete before ${clockOf(data.partialUntilMs)}: one broker’s history is missing.`
   return (
     <div class="columns">
       <Card>

@@ -17,7 +17,8 @@ const SETTLING_SLOTS = 2
 
 export const chartRoutes = {
   'GET /traffic': route({
-    summary: 'Returns the last 15 minutes of the rates of a topic, or of all that the caller may describe.',
+    summary:
+      'Returns the last 15 minutes of throughput for one topic, or for all that the caller can describe.',
     input: v.strictObject({ topic: v.optional(kafkaString) }),
     right: ({ topic }) => (topic === undefined ? [] : [onTopic(topic)]),
     async serve({ topic }, { host, principal }) {
@@ -45,7 +46,7 @@ export const chartRoutes = {
   }),
 
   'GET /group/lag': route({
-    summary: 'Returns the last 15 minutes of the lag of a group, in the topics that the caller may describe.',
+    summary: "Returns the last 15 minutes of a group's lag, over the topics that the caller can describe.",
     input: v.strictObject({ name: kafkaString }),
     right: ({ name }) => [onGroup(name)],
     async serve({ name: group }, { host, principal }) {

@@ -8,12 +8,12 @@ import { route } from '../route.ts'
 
 const RESOURCE = {
   type: v.picklist(['topic', 'group', 'broker']),
-  name: v.pipe(kafkaString, v.description('For a broker, its id. An empty name means all brokers.')),
+  name: v.pipe(kafkaString, v.description('For a broker, its ID. An empty name means all brokers.')),
 }
 
 export const configRoutes = {
   'GET /configs': route({
-    summary: 'Lists the settings of a topic, a group or a broker, each with the source of its value.',
+    summary: 'Lists the settings of a topic, group or broker, with the source of each value.',
     input: v.strictObject(RESOURCE),
     right: 'delegated',
     async serve(resource, { client, host }) {
@@ -25,7 +25,7 @@ export const configRoutes = {
   }),
 
   'PATCH /configs': route({
-    summary: 'Changes one setting. With the value null, it is inherited again.',
+    summary: 'Changes one setting. A null value restores the inherited value.',
     input: v.strictObject({ ...RESOURCE, setting: kafkaString, value: v.nullable(kafkaString) }),
     right: 'delegated',
     async serve({ setting, value, ...resource }, { client }) {

@@ -51,12 +51,12 @@ const DESCRIBE_MS = 3_000
 
 export const groupRoutes = {
   'GET /groups': route({
-    summary: 'Lists the groups that the caller may describe, with their lag.',
+    summary: 'Lists the groups that the caller can describe, with their lag.',
     input: v.strictObject({
       ...LISTING,
       sort: v.optional(v.picklist(sortsOf(KEYS)), 'name'),
       topic: v.optional(
-        v.pipe(v.string(), v.description('Only groups with offsets in it, and only this lag.')),
+        v.pipe(v.string(), v.description('Only groups with offsets in this topic, and their lag in it.')),
       ),
     }),
     right: 'filtered',
@@ -122,7 +122,7 @@ export const groupRoutes = {
   }),
 
   'DELETE /group': route({
-    summary: 'Deletes a group without members, and its offsets.',
+    summary: 'Deletes an empty group and its offsets.',
     input: v.strictObject({ name: kafkaString }),
     right: ({ name }) => [onGroup(name, AclOperation.DELETE)],
     // In JSON, a character of a name takes up to six bytes.
@@ -131,7 +131,7 @@ export const groupRoutes = {
       const error = await deleteGroup(await call.client(), name)
       call.singleton(GroupStats).forget()
       if (error?.error === 'NON_EMPTY_GROUP')
-        throw new KafkaError(error.error, 'the group has members: stop them first')
+        throw new KafkaError(error.error, 'the group has active members: stop them first')
       if (error) throw error
     },
   }),
@@ -142,8 +142,7 @@ export async function findGroupDescription(
   { client, host }: ConsoleCall,
   name: string,
 ): Promise<GroupDetails> {
-  const late = () =>
-    new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the coordinator of the group does not answer')
+  const late = () => new KafkaError('COORDINATOR_NOT_AVAILABLE', "the group's coordinator is not responding")
   return withTimeout(host.clock, DESCRIBE_MS, describeGroup(await client(), name), late, 'console')
 }
 

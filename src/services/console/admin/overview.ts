@@ -11,7 +11,7 @@ import { type TopicRates, visibleTopics } from './topic-stats.ts'
 
 export const overviewRoutes = {
   'GET /overview': route({
-    summary: 'Returns the brokers with their health and disks, and the sums over all topics.',
+    summary: 'Returns the brokers with their health and disk usage, and totals over all topics.',
     right: 'filtered',
     async serve(_, call) {
       const { unchecked, membership } = call.host

@@ -24,7 +24,9 @@ const PARTITIONS_MAX = 2_000
 
 const preview = v.strictObject({
   name: kafkaString,
-  topic: v.optional(v.pipe(kafkaString, v.description('Default: all in which the group has offsets.'))),
+  topic: v.optional(
+    v.pipe(kafkaString, v.description('Default: all topics in which the group has offsets.')),
+  ),
   partition: v.optional(partitionNumber),
   to: v.picklist(['start', 'end', 'time', 'offset', 'shift']),
   by: v.optional(
@@ -41,7 +43,7 @@ const position = v.strictObject({
 
 export const resetRoutes = {
   'GET /group/reset': route({
-    summary: 'Returns the offsets that a reset of a group would commit.',
+    summary: 'Previews the offsets that a reset would commit.',
     input: preview,
     right: ({ name }) => [onGroup(name)],
     async serve(input, call) {
@@ -53,7 +55,7 @@ export const resetRoutes = {
         : await wholeTopics(client, committed)
       const wanted = all.filter(one => (partition ?? one.partition) === one.partition)
       if (wanted.length > PARTITIONS_MAX) {
-        const text = `a reset moves at most ${PARTITIONS_MAX} partitions, not ${wanted.length}`
+        const text = `a reset is limited to ${PARTITIONS_MAX} partitions, not ${wanted.length}`
         throw new KafkaError('INVALID_REQUEST', `${text}: choose a topic, or use \`loggerhead group seek\``)
       }
       const bounds = await readBounds(client, wanted)
@@ -71,7 +73,7 @@ export const resetRoutes = {
   }),
 
   'PUT /group/offsets': route({
-    summary: 'Commits offsets for a group without members.',
+    summary: 'Commits offsets for an empty group.',
     input: v.strictObject({
       name: kafkaString,
       offsets: v.pipe(v.array(position), v.maxLength(PARTITIONS_MAX)),
@@ -86,7 +88,7 @@ export const resetRoutes = {
       if (members.length > 0)
         throw new KafkaError(
           'NON_EMPTY_GROUP',
-          'the group has members: stop them, or they overwrite the offsets',
+          'the group has active members: stop them first, or they will overwrite the offsets',
         )
       await (type === 'share' ? alterShareOffsets : commitOffsets)(await call.client(), name, offsets)
       call.singleton(GroupStats).forget()

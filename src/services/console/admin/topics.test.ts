@@ -28,9 +28,11 @@ test('a topic is created, configured, extended, emptied and deleted', () =>
     await fixture.call('PATCH /topic', { name, partitions: 2 })
     for (const partition of [0, 1]) await fixture.produce(name, ['a', 'b', 'c'], partition)
     const starts = async () => (await fixture.call('GET /topic', { name })).rows.map(({ start }) => start)
-    await expect(fixture.call('DELETE /topic/records', { name, before: 2 })).rejects.toThrow('one partition')
+    await expect(fixture.call('DELETE /topic/records', { name, before: 2 })).rejects.toThrow(
+      'a single partition',
+    )
     await expect(fixture.call('DELETE /topic/records', { name, partition: 1, before: 4 })).rejects.toThrow(
-      'partition 1: the offset is beyond its end',
+      'partition 1: the offset is beyond the end of the partition',
     )
     await fixture.call('DELETE /topic/records', { name, partition: 1, before: 2 })
     expect(await starts()).toEqual([0, 2])

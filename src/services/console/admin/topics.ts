@@ -30,7 +30,7 @@ const upTo = (max: number) => v.pipe(nonNegativeInteger, v.minValue(1), v.maxVal
 
 export const topicRoutes = {
   'GET /topics': route({
-    summary: 'Lists the topics that the caller may describe, with their sizes and rates.',
+    summary: 'Lists the topics that the caller can describe, with their sizes and throughput.',
     input: v.strictObject({
       ...LISTING,
       sort: v.optional(v.picklist(sortsOf(KEYS)), 'name'),
@@ -46,7 +46,7 @@ export const topicRoutes = {
   }),
 
   'GET /topic': route({
-    summary: 'Describes a topic, and one page of its partitions.',
+    summary: 'Describes a topic and one page of its partitions.',
     input: v.strictObject({ name: kafkaString, skip: LISTING.skip, limit: LISTING.limit }),
     right: ({ name }) => [onTopic(name)],
     async serve({ name, skip, limit }, call) {
@@ -82,7 +82,7 @@ export const topicRoutes = {
   }),
 
   'POST /topics': route({
-    summary: 'Creates a topic. A missing number means the default of the brokers.',
+    summary: 'Creates a topic. Omitted counts use the broker defaults.',
     input: v.strictObject({
       name: kafkaString,
       partitions: v.optional(upTo(2 ** 31 - 1)),
@@ -99,7 +99,7 @@ export const topicRoutes = {
   }),
 
   'PATCH /topic': route({
-    summary: 'Adds partitions to a topic, until it has this many.',
+    summary: "Increases a topic's partition count to the given total.",
     input: v.strictObject({ name: kafkaString, partitions: upTo(2 ** 31 - 1) }),
     right: ({ name }) => [onTopic(name, AclOperation.ALTER)],
     serve: ({ name, partitions }, call) =>
@@ -114,7 +114,7 @@ export const topicRoutes = {
   }),
 
   'DELETE /topic/records': route({
-    summary: 'Deletes all records of a topic or of one partition, or those before an offset.',
+    summary: 'Deletes all records in a topic or partition, or only those before an offset.',
     input: v.strictObject({
       name: kafkaString,
       partition: v.optional(partitionNumber),
@@ -125,7 +125,7 @@ export const topicRoutes = {
       if (offset >= 0 && partition === undefined)
         throw new KafkaError(
           'INVALID_REQUEST',
-          'an offset belongs to one partition: choose the partition too',
+          'an offset applies to a single partition: specify the partition too',
         )
       const client = await call.client()
       const { partitions } = await findTopicMetadata(client, topic)
@@ -136,7 +136,7 @@ export const topicRoutes = {
       if (failed < 0) return
       const { error } = outcomes[failed] as KafkaError
       const done = outcomes.filter(outcome => typeof outcome === 'number').length
-      const others = done > 0 ? `; the records of ${done} other partitions are deleted` : ''
+      const others = done > 0 ? `; the records in ${done} other partitions were deleted` : ''
       throw new KafkaError(error, `partition ${numbers[failed]}: ${TRIM_FAULTS[error] ?? error}${others}`)
     },
   }),
@@ -144,8 +144,8 @@ export const topicRoutes = {
 
 /** The response to DeleteRecords has no messages. */
 const TRIM_FAULTS: Readonly<Record<string, string>> = {
-  OFFSET_OUT_OF_RANGE: 'the offset is beyond its end',
-  POLICY_VIOLATION: 'its records cannot be deleted, because cleanup.policy lacks "delete"',
+  OFFSET_OUT_OF_RANGE: 'the offset is beyond the end of the partition',
+  POLICY_VIOLATION: 'its records cannot be deleted because cleanup.policy does not include "delete"',
 }
 
 /** Returns a topic at once, even if its partitions have no leaders. */
@@ -154,7 +154,7 @@ export async function findTopicMetadata(client: KafkaClient, name: string): Prom
   if (topic && topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `access to ${name} is denied`)
   if (!topic?.partitions.length)
-    throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+    throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${name} does not exist`)
   return topic
 }
 

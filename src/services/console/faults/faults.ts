@@ -76,7 +76,8 @@ export const faultRoutes = {
   'GET /faults': route({
     ...FOR_DEVELOPERS,
     summary:
-      'Lists the faults with their hits, and the brokers that can be killed. Needs ALTER on the cluster.',
+      'Lists faults with their hit counts, and the brokers that can be killed. Requires ALTER on the ' +
+      'cluster.',
     // Every page asks for this list. A refusal would fill the log.
     right: 'filtered',
     async serve(_, { host, principal }) {
@@ -88,7 +89,7 @@ export const faultRoutes = {
 
   'GET /faults/choices': route({
     ...FOR_DEVELOPERS,
-    summary: 'Lists the APIs, the errors and the brokers that a fault can have.',
+    summary: 'Lists the APIs, errors and brokers available for a fault.',
     serve: async (_, { host }) => ({
       ...(await queryLocalBroker(host, 'faultChoices', undefined)),
       brokers: host.membership.members().map(({ nodeId }) => nodeId),
@@ -97,8 +98,7 @@ export const faultRoutes = {
 
   'POST /faults': route({
     ...FOR_DEVELOPERS,
-    summary:
-      'Injects an error, a delay or a disconnect for five minutes, on one broker or on all that answer.',
+    summary: 'Injects an error, delay or disconnect for five minutes, on one broker or all reachable ones.',
     input: NEW_FAULT,
     async serve({ broker, ...spec }, { host: { unchecked, random } }) {
       // The brokers check the names of the API and the error.
@@ -122,7 +122,7 @@ export const faultRoutes = {
 
   'DELETE /faults': route({
     ...FOR_DEVELOPERS,
-    summary: 'Removes a fault. Without an id, removes all of them, and ends all outages.',
+    summary: 'Removes a fault. Without an ID, removes all faults and ends all outages.',
     input: v.strictObject({ id: v.optional(name) }),
     async serve({ id }, { host: { clock, unchecked, testing } }) {
       const resumed = id === undefined && testing.outages ? await endOutages(testing.outages) : []

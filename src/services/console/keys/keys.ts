@@ -26,16 +26,16 @@ const key = v.pipe(keyInput, v.nonEmpty())
 const prefix = v.optional(keyInput, '')
 const atRevision = v.strictObject({
   key,
-  revision: v.optional(v.pipe(nonNegativeInteger, v.description('0: now.')), 0),
+  revision: v.optional(v.pipe(nonNegativeInteger, v.description('0 means the current revision.')), 0),
 })
 const replaced = v.pipe(
   nonNegativeInteger,
-  v.description("The revision of the key's last change. 0: it must be new."),
+  v.description("The revision of the key's last change, or 0 if the key must not exist."),
 )
 
 export const keyRoutes = {
   'POST /keys/login': route({
-    summary: 'Returns a token of the key-value store, for the header `token`.',
+    summary: 'Returns a key-value store token to send in the `token` header.',
     input: v.strictObject({ user: v.string(), password: v.string() }),
     right: 'delegated',
     isSafe: true,
@@ -43,16 +43,16 @@ export const keyRoutes = {
       const { authorizer } = (await KvCaller.of(call)).node
       const { accounts } = authorizer
       if (authorizer.isOpenTo(call.principal.host))
-        throw apiError(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
+        throw apiError(409, 'AUTH_NOT_ENABLED', 'authentication is not enabled for the key-value store')
       const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
       const token = isRight ? await accounts.tokens.issue(user) : undefined
-      if (token === undefined) throw apiError(403, 'LOGIN_FAILED', 'the name or the password is wrong')
+      if (token === undefined) throw apiError(403, 'LOGIN_FAILED', 'incorrect username or password')
       return { token }
     },
   }),
 
   'POST /keys/logout': route({
-    summary: 'Revokes the token of the key-value store in the header `token`, on all brokers.',
+    summary: 'Revokes the key-value store token in the `token` header on all brokers.',
     right: 'delegated',
     isSafe: true,
     async serve(_, call) {
@@ -62,7 +62,7 @@ export const keyRoutes = {
   }),
 
   'GET /keys': route({
-    summary: 'Lists the keys and folders after a prefix, as far as the caller may read them.',
+    summary: 'Lists the keys and folders under a prefix that the caller can read.',
     input: v.strictObject({ prefix, from: prefix }),
     right: 'delegated',
     async serve(input, call) {
@@ -75,7 +75,7 @@ export const keyRoutes = {
   }),
 
   'GET /keys/changes': route({
-    summary: 'Streams the changes of the keys with a prefix, after a revision.',
+    summary: 'Streams changes to the keys with a prefix, starting after a revision.',
     input: v.strictObject({ prefix, after: v.optional(nonNegativeInteger, 0) }),
     right: 'delegated',
     async *serve({ prefix, after }, call) {
@@ -84,7 +84,7 @@ export const keyRoutes = {
   }),
 
   'GET /key': route({
-    summary: 'Returns a key with the beginning of its value, its lease and its region.',
+    summary: 'Returns a key with the start of its value, its lease and its region.',
     input: atRevision,
     right: 'delegated',
     serve: (input, call) =>
@@ -117,14 +117,15 @@ export const keyRoutes = {
   }),
 
   'PUT /key': route({
-    summary: 'Creates or changes a key, unless somebody else has changed it. A changed key keeps its lease.',
+    summary:
+      'Creates or updates a key, unless it has changed since `revision`. An updated key keeps its lease.',
     input: v.strictObject({
       key,
       value: v.string(),
       encoding: v.optional(v.picklist(['utf8', 'hex']), 'utf8'),
       revision: replaced,
       ttl: v.optional(
-        v.pipe(nonNegativeInteger, v.description('Seconds until a new lease of the key ends.')),
+        v.pipe(nonNegativeInteger, v.description('Time to live of a new lease for the key, in seconds.')),
       ),
     }),
     right: 'delegated',
@@ -143,7 +144,7 @@ export const keyRoutes = {
   }),
 
   'DELETE /key': route({
-    summary: 'Deletes a key, unless somebody else has changed it.',
+    summary: 'Deletes a key, unless it has changed since `revision`.',
     input: v.strictObject({ key, revision: v.pipe(replaced, v.minValue(1)) }),
     right: 'delegated',
     serve: (input, call) => compareAndSet(input, call, async key => deleteOp({ key })),
@@ -161,7 +162,7 @@ async function readKey<Result>(
     const version = await store.read(input.revision, async view => view.get(key))
     return version && describe(version, store, user)
   })
-  if (result === undefined) throw apiError(404, 'KEY_NOT_FOUND', 'there is no such key')
+  if (result === undefined) throw apiError(404, 'KEY_NOT_FOUND', 'the key does not exist')
   return result
 }
 
@@ -198,6 +199,6 @@ async function compareAndSet(
     { owner: user.rights.keyOwner },
   )
   if (succeeded) return { revision: header!.revision! }
-  if (input.revision === 0) throw apiError(409, 'KEY_EXISTS', 'this key exists already')
+  if (input.revision === 0) throw apiError(409, 'KEY_EXISTS', 'the key already exists')
   throw apiError(409, 'KEY_CHANGED', changed)
 }

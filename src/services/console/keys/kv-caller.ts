@@ -45,31 +45,32 @@ export class KvCaller {
       principal.proof === 'password' && host.auth.canLogIn(principal) ? principal.user : undefined
     const user = (token === undefined ? undefined : authorizer.accounts.tokens.userOf(token)) ?? ofConsole
     if (user !== undefined) return authorizer.rightsOfUser(user, principal.host)
-    throw apiError(403, 'STORE_LOGIN_REQUIRED', 'the key-value store demands the name and password of a user')
+    throw apiError(403, 'STORE_LOGIN_REQUIRED', 'the key-value store requires a username and password')
   }
 
   /** Throws unless the user may read or write a key. */
   require(access: 'read' | 'write', key: Buffer): void {
-    this.#explain(`a role that may ${access} this key`, rights =>
+    this.#explain(`a role that can ${access} this key`, rights =>
       access === 'read' ? rights.requireRead(key) : rights.requireWrite(key),
     )
   }
 
   requireRoot(): void {
-    this.#explain('the role root', rights => rights.requireRoot())
+    this.#explain('the root role', rights => rights.requireRoot())
   }
 
   /** Returns the parts of a span that the user may read, in their order. Throws if there are none. */
   readable(wanted: KvSpan): KvSpan[] {
     const spans = this.rights.readable.flatMap(span => intersect(span, wanted) ?? [])
-    if (spans.length === 0) this.#explain('a role that may read keys here', rights => rights.requireRoot())
+    if (spans.length === 0)
+      this.#explain('a role that can read keys in this range', rights => rights.requireRoot())
     return spans
   }
 
   /** Lets `look` read this broker's replica. Resolves with undefined if the cluster has no store yet. */
   async read<Result>(look: (replica: KvReplica) => Promise<Result>): Promise<Result | undefined> {
     if (!this.node.isUsed) return undefined
-    const late = () => new KvError('TIMED_OUT', 'a leader of the key-value store does not answer')
+    const late = () => new KvError('TIMED_OUT', 'a key-value store leader is not responding')
     const { changes } = this.node.authorizer
     const result = await withTimeout(
       this.#call.host.clock,
@@ -80,7 +81,7 @@ export class KvCaller {
     )
     // The user may have lost a right that the caller has checked before.
     if (changes === this.node.authorizer.changes) return result
-    throw apiError(503, 'RIGHTS_CHANGED', 'users or roles have changed during the read: try again')
+    throw apiError(503, 'RIGHTS_CHANGED', 'users or roles changed during the read: try again')
   }
 
   #explain(needed: string, check: (rights: ClientRights) => void): void {

@@ -19,7 +19,7 @@ const paging = v.strictObject({ skip: LISTING.skip, limit: LISTING.limit })
 
 export const kvRoutes = {
   'GET /store': route({
-    summary: "Returns the caller's user in the key-value store, and the store's figures if it exists.",
+    summary: "Returns the caller's key-value store user, and the store's statistics if it exists.",
     right: 'delegated',
     async serve(_, call) {
       const user = await KvCaller.of(call)
@@ -39,7 +39,7 @@ export const kvRoutes = {
   }),
 
   'GET /store/leases': route({
-    summary: 'Lists the leases, each with its time and its first keys.',
+    summary: 'Lists the leases, each with its remaining time and its first keys.',
     input: paging,
     right: 'delegated',
     async serve(page, call) {
@@ -59,7 +59,7 @@ export const kvRoutes = {
   }),
 
   'GET /store/watchers': route({
-    summary: 'Lists for each broker the ranges of keys that the most clients watch.',
+    summary: 'Lists the most watched key ranges on each broker.',
     right: 'delegated',
     async serve(_, call) {
       const { node } = await asRoot(call)
@@ -76,7 +76,7 @@ export const kvRoutes = {
   }),
 
   'GET /store/regions': route({
-    summary: 'Lists the regions in the order of their keys, with leaders, replicas and sizes.',
+    summary: 'Lists the regions in key order, with their leaders, replicas and sizes.',
     input: paging,
     right: 'delegated',
     async serve({ skip, limit }, call) {

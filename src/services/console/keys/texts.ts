@@ -19,8 +19,11 @@ const CONTROL = /[^\P{Cc}\t\n]/u
 export const keyInput = v.pipe(
   v.string(),
   v.maxLength(4 * KEY_BYTES_SHOWN),
-  v.check(text => parseKey(text).length <= KEY_BYTES_SHOWN, `a key may have ${KEY_BYTES_SHOWN} bytes here`),
-  v.description('UTF-8, in which \\xNN is any byte.'),
+  v.check(
+    text => parseKey(text).length <= KEY_BYTES_SHOWN,
+    `the console supports keys of up to ${KEY_BYTES_SHOWN} bytes`,
+  ),
+  v.description('UTF-8, with \\xNN for arbitrary bytes.'),
 )
 
 /** Returns a key in UTF-8. A backslash, and each byte that is not part of a visible character, is `\xNN`. */

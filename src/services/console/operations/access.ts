@@ -35,12 +35,12 @@ const ALL_RULES: AclFilter = {
 const entity = v.pipe(
   v.array(v.strictObject({ type: v.picklist(['user', 'client-id', 'ip']), name: v.nullable(kafkaString) })),
   v.maxLength(2),
-  v.description('Whom the quotas limit. The name null is the default of its type.'),
+  v.description('The entity that the quota applies to. A null name means the default for its type.'),
 )
 
 export const accessRoutes = {
   'GET /users': route({
-    summary: 'Lists the users who log in with a stored password.',
+    summary: 'Lists the users whose passwords are stored in the cluster.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, { client, host }) {
@@ -56,23 +56,23 @@ export const accessRoutes = {
     async serve({ name, password, replace }, call) {
       const client = await call.client()
       if (!replace && (await listUsers(client)).some(user => user.name === name))
-        throw apiError(409, 'USER_EXISTS', `the user ${name} exists already`)
+        throw apiError(409, 'USER_EXISTS', `user ${name} already exists`)
       throwIfAny(await setPassword(client, name, password, call.host.random))
     },
   }),
   'DELETE /users': route({
-    summary: 'Deletes a user. The rules that name the user stay.',
+    summary: "Deletes a user. The user's ACLs are kept.",
     input: v.strictObject({ name: filled }),
     right: 'delegated',
     async serve({ name }, call) {
       const client = await call.client()
       const user = (await listUsers(client)).find(user => user.name === name)
-      if (!user) throw new KafkaError('RESOURCE_NOT_FOUND', `there is no user ${name}`)
+      if (!user) throw new KafkaError('RESOURCE_NOT_FOUND', `user ${name} does not exist`)
       throwIfAny(await deleteUser(client, user))
     },
   }),
   'GET /acls': route({
-    summary: 'Lists the access rules. The filter looks at principal and name.',
+    summary: 'Lists the ACLs. The filter matches the principal and the resource name.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, { client, host }) {
@@ -84,7 +84,7 @@ export const accessRoutes = {
     },
   }),
   'POST /acls': route({
-    summary: 'Creates one access rule for each of some operations.',
+    summary: 'Creates one ACL for each of the given operations.',
     input: v.strictObject({
       ...RULE,
       operations: v.pipe(
@@ -100,12 +100,12 @@ export const accessRoutes = {
     },
   }),
   'DELETE /acls': route({
-    summary: 'Deletes exactly one access rule.',
+    summary: 'Deletes exactly one ACL.',
     input: v.strictObject({ ...RULE, operation: aclNamesSchema(AclOperation) }),
     right: 'delegated',
     async serve(rule, { client }) {
       const deleted = await deleteAcls(await client(), [aclOf(rule)])
-      if (deleted.length === 0) throw new KafkaError('RESOURCE_NOT_FOUND', 'there is no such rule')
+      if (deleted.length === 0) throw new KafkaError('RESOURCE_NOT_FOUND', 'the ACL does not exist')
     },
   }),
   'GET /quotas': route({
@@ -122,7 +122,7 @@ export const accessRoutes = {
     },
   }),
   'PUT /quotas': route({
-    summary: 'Sets a quota, such as `producer_byte_rate`. The value null removes it.',
+    summary: 'Sets a quota, such as `producer_byte_rate`. A null value removes it.',
     input: v.strictObject({ entity, key: filled, value: v.nullable(v.number()) }),
     right: 'delegated',
     async serve({ entity, key, value }, { client }) {

@@ -11,7 +11,7 @@ const ORDERS: readonly ClientOrder[] = ['requests', 'in', 'out', 'opened', 'trou
 
 export const clientRoutes = {
   'GET /clients': route({
-    summary: 'Lists the first 100 connections in an order, with their rates and last errors.',
+    summary: 'Lists the first 100 connections in the given order, with their rates and latest errors.',
     input: v.strictObject({
       filter: v.optional(kafkaString, ''),
       sort: v.optional(v.picklist(ORDERS.flatMap(order => [order, `-${order}`])), '-trouble'),

@@ -30,7 +30,7 @@ const PARTITION = { topic: kafkaString, partition: int32 }
 
 export const clusterRoutes = {
   'GET /cluster': route({
-    summary: 'Describes each broker: its log directories, and the brokers that it doubts.',
+    summary: 'Describes each broker, its log directories and the brokers it has trouble reaching.',
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
@@ -47,7 +47,7 @@ export const clusterRoutes = {
     },
   }),
   'GET /moves': route({
-    summary: 'Lists the partitions that move, and the moves that the balancer has planned and begun.',
+    summary: 'Lists the reassignments in progress, and the moves that the balancer has planned or started.',
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
@@ -81,7 +81,7 @@ export const clusterRoutes = {
     },
   }),
   'GET /placement': route({
-    summary: 'Returns the brokers that have a partition, the preferred leader first.',
+    summary: 'Returns the replicas of a partition, with the preferred leader first.',
     input: v.strictObject(PARTITION),
     right: 'delegated',
     async serve({ topic, partition }, call) {
@@ -94,7 +94,7 @@ export const clusterRoutes = {
     },
   }),
   'POST /moves': route({
-    summary: 'Begins to move a partition to some brokers, the preferred leader first. Null cancels its move.',
+    summary: 'Reassigns a partition to the given brokers, preferred leader first. Null cancels the move.',
     input: v.strictObject({ ...PARTITION, brokers: v.nullable(v.array(int32)) }),
     right: 'delegated',
     async serve({ brokers: nodes, ...partition }, { client }) {
@@ -103,7 +103,7 @@ export const clusterRoutes = {
     },
   }),
   'POST /elections': route({
-    summary: 'Lets the preferred leader lead each partition in which it is in sync.',
+    summary: 'Elects the preferred leader of every partition where it is in sync.',
     right: 'delegated',
     async serve(_, { client }) {
       const outcomes = await electLeaders(await client(), ElectionType.PREFERRED, null)
@@ -118,7 +118,7 @@ export const clusterRoutes = {
     },
   }),
   'GET /transactions': route({
-    summary: 'Lists the open transactions that the caller may describe.',
+    summary: 'Lists the open transactions that the caller can describe.',
     input: v.strictObject(LISTING),
     right: 'delegated',
     async serve(listing, call) {
@@ -127,7 +127,8 @@ export const clusterRoutes = {
       const silent: { nodeId: number; message: string }[] = []
       const lists = Array.from(client.view.brokers.keys(), async nodeId => {
         const list = await briefly(call, listTransactionsOn(client, nodeId, { states: OPEN_STATES }))
-        if (!list) silent.push({ nodeId, message: `Broker ${nodeId} cannot list its transactions now.` })
+        if (!list)
+          silent.push({ nodeId, message: `Broker ${nodeId} cannot list its transactions at the moment.` })
         return list ?? []
       })
       const { rows, total } = pageOf((await Promise.all(lists)).flat(), listing, one => one.transactionalId)

@@ -19,7 +19,8 @@ const ROWS_MAX = 100
 export const refusalRoutes = {
   'GET /refusals': route({
     summary:
-      'Lists the newest refusals of all brokers. Without DESCRIBE on the cluster, only those of the caller.',
+      'Lists recently denied requests on all brokers. Without DESCRIBE on the cluster, lists only the ' +
+      "caller's.",
     input: v.strictObject({ filter: v.optional(kafkaString, '') }),
     right: 'filtered',
     async serve({ filter }, call) {
@@ -45,7 +46,7 @@ export const refusalRoutes = {
     },
   }),
   'GET /decision': route({
-    summary: 'Returns whether a user may do something. The defaults are the caller and its address.',
+    summary: "Checks whether a user has a permission. The user and host default to the caller's.",
     input: v.strictObject({
       user: v.optional(kafkaString),
       host: v.optional(v.pipe(v.string(), v.ip('must be an IP address'))),
@@ -59,7 +60,7 @@ export const refusalRoutes = {
       const seesAll = host.auth.allows(principal, onCluster())
       const user = input.user ?? principal.user
       if (!seesAll && (user !== principal.user || input.host !== undefined)) {
-        const text = `the user ${principal.user} needs the right DESCRIBE on the cluster to ask about another user or address`
+        const text = `user ${principal.user} needs DESCRIBE on the cluster to check another user or address`
         throw apiError(403, 'CLUSTER_AUTHORIZATION_FAILED', text)
       }
       const address = input.host ?? principal.host.replace(/^\//, '')

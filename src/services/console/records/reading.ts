@@ -66,7 +66,8 @@ class OpenTails {
 
 export const readingRoutes = {
   'POST /records/search': route({
-    summary: 'Streams the records of a topic that have a text or pass a filter in CEL, and its progress.',
+    summary:
+      'Streams the records of a topic that contain a text or match a CEL filter, with progress updates.',
     input: v.strictObject({
       ...SELECTION,
       ...ORIGIN,
@@ -103,13 +104,17 @@ export const readingRoutes = {
   }),
 
   'GET /records/tail': route({
-    summary: 'Streams the records that arrive after a cursor, or from now on. It skips what is too much.',
+    summary: 'Streams new records, from a cursor or from now on. Skips records if it cannot keep up.',
     input: v.strictObject({ ...SELECTION, ...VIEW }),
     right: mayRead,
     async *serve(input, call): AsyncGenerator<Event> {
       const tails = call.singleton(OpenTails)
       if (tails.count >= TAILS_MAX)
-        throw apiError(429, 'TOO_MANY_REQUESTS', `${TAILS_MAX} tails are open on this broker: close one`)
+        throw apiError(
+          429,
+          'TOO_MANY_REQUESTS',
+          `${TAILS_MAX} live tails are already open on this broker: close one`,
+        )
       tails.count++
       try {
         yield* tail(input, call)
@@ -120,7 +125,7 @@ export const readingRoutes = {
   }),
 
   'POST /records/export': route({
-    summary: 'Downloads the committed records that a search selects, partition by partition.',
+    summary: 'Downloads the committed records that match a search, partition by partition.',
     input: v.strictObject({
       ...SELECTION,
       ...ORIGIN,
@@ -151,7 +156,7 @@ export const readingRoutes = {
   }),
 
   'GET /record': route({
-    summary: 'Returns one record, also if its transaction is open or aborted.',
+    summary: 'Returns one record, even if its transaction is open or aborted.',
     input: v.strictObject({ ...RECORD_ADDRESS, ...FORMATS }),
     right: mayRead,
     async serve({ keyFormat, valueFormat, ...place }, call) {
@@ -200,7 +205,7 @@ async function* tail(input: Tailed & { cursor: SearchCursor }, call: ConsoleCall
     // A new reader knows new partitions, schemas and rights.
     const reader = await TopicScanner.open(call, topic)
     if (reader.topicId !== topicId)
-      throw apiError(404, 'UNKNOWN_TOPIC_ID', `the topic ${topic} was deleted and created again`)
+      throw apiError(404, 'UNKNOWN_TOPIC_ID', `topic ${topic} was deleted and recreated`)
     const { records, progress } = await newestAfter(cursor, { ...input, limit: TAIL_RECORDS }, reader, call)
     for await (const record of records) yield { record }
     yield { progress }

@@ -496,7 +496,7 @@ test('an import fits a topic for small batches, and says that a refused one may 
     await expect(send(line(1) + line(30_000))).rejects.toMatchObject({
       status: 413,
       error: 'MESSAGE_TOO_LARGE',
-      message: expect.stringContaining('from line 7 on may have been imported'),
+      message: expect.stringContaining('from line 7 onwards may have been imported'),
     })
     expect((await search(fixture, { topic: 't', limit: 1 })).values).toEqual(['x'])
   }))
@@ -550,8 +550,8 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
         sent: 3,
         unsent: [
           { offset: 1, reason: expect.stringContaining('secret') },
-          { offset: 4, reason: 'no header names a topic' },
-          { offset: 5, reason: 'the letter is no longer in its topic' },
+          { offset: 4, reason: 'no header specifies a topic' },
+          { offset: 5, reason: 'the dead letter is no longer in its topic' },
         ],
       })
       expect(

@@ -97,7 +97,7 @@ export const sendingRoutes = {
   }),
 
   'POST /records/import': route({
-    summary: 'Sends the records in JSON lines. If a line is invalid, it sends none.',
+    summary: 'Imports records from JSON Lines. If any line is invalid, nothing is sent.',
     input: v.strictObject({
       topic: topicInput,
       lines: v.string(),
@@ -127,7 +127,7 @@ export const sendingRoutes = {
         throw apiError(
           status,
           name,
-          `${message}; some records from line ${firstLine} on may have been imported`,
+          `${message}; some records from line ${firstLine} onwards may have been imported`,
         )
       }
       return { count: records.length }
@@ -135,7 +135,7 @@ export const sendingRoutes = {
   }),
 
   'POST /records/send-back': route({
-    summary: 'Sends dead letters back to the topics that their headers name, and says which it has not sent.',
+    summary: 'Sends dead letters back to the topics in their headers, and reports those it could not send.',
     input: v.strictObject({
       topic: topicInput,
       letters: v.pipe(
@@ -150,7 +150,9 @@ export const sendingRoutes = {
       const unsent: { partition: number; offset: number; reason: string }[] = []
       let sent = 0
       for (const [partition, some] of Map.groupBy(letters, letter => letter.partition)) {
-        const reasons = new Map(some.map(({ offset }) => [offset, 'the letter is no longer in its topic']))
+        const reasons = new Map(
+          some.map(({ offset }) => [offset, 'the dead letter is no longer in its topic']),
+        )
         try {
           for await (const record of reader.records(copyTask, { partition, offsets: [...reasons.keys()] })) {
             const reason = await sender.send(record)
@@ -174,7 +176,7 @@ function bytesOf({ as, text }: v.InferOutput<typeof bytes>): Buffer {
   const digits = text.replace(/\s+/g, '')
   const decoded = Buffer.from(digits, 'hex')
   if (2 * decoded.length === digits.length) return decoded
-  throw apiError(400, 'INVALID_REQUEST', 'hex needs two digits from 0 to f for each byte')
+  throw apiError(400, 'INVALID_REQUEST', 'hex input requires two digits (0 to f) per byte')
 }
 
 async function readOriginal(
@@ -219,9 +221,9 @@ class LetterSender {
   /** Returns the reason if the letter was not sent. */
   async send(record: BatchRecord): Promise<string | undefined> {
     const letter = parseDeadLetter(record)
-    if (!letter) return 'no header names a topic'
+    if (!letter) return 'no header specifies a topic'
     const { topic } = letter
-    if (!v.is(topicInput, topic)) return 'its header has no name of a topic'
+    if (!v.is(topicInput, topic)) return 'its header does not contain a valid topic name'
     // A producer that may write nowhere fails before it names a topic, and blames the cluster.
     const lack = accessDeniedOf(onTopic(topic, AclOperation.WRITE), this.#call)
     if (lack) return lack.message
@@ -230,7 +232,8 @@ class LetterSender {
       const reader = await this.#topics.get(topic)!
       const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
       const failed = (await this.#originalOf({ ...letter, partition }, reader)) ?? letter.copy
-      if (!failed) return 'the record is no longer in its topic, and the letter has no copy'
+      if (!failed)
+        return 'the original record is no longer in its topic, and the dead letter contains no copy of it'
       this.#producer ??= new Producer(await this.#call.client())
       const { key, value, headers } = failed
       await this.#producer.send(topic, {

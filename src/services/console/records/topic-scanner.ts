@@ -240,7 +240,7 @@ export class TopicScanner {
     )
     const outcomes = new Map<number, LeaderOutcome<Answer>>()
     const askOne = async ([leader, some]: [number, Item[]]) => {
-      const reason = leader < 0 ? 'there is no leader' : `the leader, broker ${leader}, does not answer`
+      const reason = leader < 0 ? 'there is no leader' : `the leader, broker ${leader}, is not responding`
       const silence = () => new KafkaError('LEADER_NOT_AVAILABLE', reason)
       const asking = leader < 0 ? Promise.reject(silence()) : ask(some)
       const answers = await withTimeout(clock, timeoutMs, asking, silence, 'console').catch(error => {
@@ -325,13 +325,13 @@ export class TopicScanner {
       const ids = some.map(({ id }) => id)
       const find = async () =>
         (await host.use(SchemaRegistry, { principal, signal })).findSources(ids, `${this.topic}-${part}`)
-      const late = () => apiError(503, 'UNAVAILABLE', 'the schema registry does not answer')
+      const late = () => apiError(503, 'UNAVAILABLE', 'the schema registry is not responding')
       const lookups = await withTimeout(host.clock, OFFSETS_TIMEOUT_MS, find(), late, 'console').catch(
         error => {
           if (!(error instanceof HttpError || error instanceof KafkaError)) throw error
           const { message } = apiFailureOf(error, host)
           return ids.map(
-            (id): SchemaLookup => ({ fault: `has the schema ${id}, which cannot be read: ${message}` }),
+            (id): SchemaLookup => ({ fault: `uses schema ${id}, which cannot be read: ${message}` }),
           )
         },
       )

@@ -25,6 +25,6 @@ export async function requirePartition(host: ServiceHost, { topic, partition }: 
 }
 
 export function noSuchPartition({ topic, partition }: PartitionName): Error {
-  const message = `there is no topic ${topic} with a partition ${partition}`
+  const message = `partition ${partition} of topic ${topic} does not exist`
   return apiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', message)
 }

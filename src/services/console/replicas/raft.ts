@@ -16,7 +16,7 @@ const TIMEOUT_MS = 500
 
 export const raftRoutes = {
   'GET /replicas': route({
-    summary: 'Lists the partitions with the state of their replicas, the troubled ones first.',
+    summary: 'Lists the partitions with the state of their replicas, unhealthy ones first.',
     input: v.strictObject(LISTING),
     right: 'filtered',
     async serve(listing, { host, principal }) {
@@ -38,7 +38,7 @@ export const raftRoutes = {
   }),
 
   'GET /raft': route({
-    summary: 'Asks each replica of a partition for its term, its vote, its log and its recent elections.',
+    summary: 'Returns the term, vote, log offsets and recent elections of each replica of a partition.',
     input: v.strictObject(PARTITION),
     right: ({ topic }) => [onLog(topic)],
     async serve(name, { host }) {

@@ -8,10 +8,10 @@ import { onLog, PARTITION, requirePartition } from './partition.ts'
 
 export const storageRoutes = {
   'GET /segments': route({
-    summary: 'Lists the segments of a replica, and tells what retention and compaction do next.',
+    summary: 'Lists the segments of a replica, and what retention and compaction will do next.',
     input: v.strictObject({
       ...PARTITION,
-      broker: v.optional(v.pipe(nonNegativeInteger, v.description('By default, the leader.'))),
+      broker: v.optional(v.pipe(nonNegativeInteger, v.description('Default: the leader.'))),
     }),
     // The answer has the settings for retention.
     right: ({ topic }) => [onLog(topic), onLog(topic, AclOperation.DESCRIBE_CONFIGS)],
@@ -24,8 +24,7 @@ export const storageRoutes = {
       const log = await host.unchecked.introspection.ask(nodeId, 'segments', name)
       const tier = log.silence ? null : log.value?.tier
       // The text may have the address of the store.
-      if (tier?.problem && !host.auth.allows(principal, onCluster()))
-        tier.problem = 'Its uploads have stopped.'
+      if (tier?.problem && !host.auth.allows(principal, onCluster())) tier.problem = 'Uploads have stopped.'
       return { ...name, brokers, leaderId, log }
     },
   }),
@@ -33,7 +32,7 @@ export const storageRoutes = {
   'GET /engines': route({
     summary: 'Describes the open storage engines of a broker.',
     input: v.strictObject({
-      broker: v.optional(v.pipe(nonNegativeInteger, v.description('By default, this one.'))),
+      broker: v.optional(v.pipe(nonNegativeInteger, v.description('Default: this broker.'))),
     }),
     right: () => [onCluster()],
     async serve({ broker }, { host: { unchecked, membership } }) {

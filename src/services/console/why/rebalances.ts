@@ -13,7 +13,7 @@ const ROWS_MAX = 50
 
 export const rebalanceRoutes = {
   'GET /rebalances': route({
-    summary: 'Lists the groups that have rebalanced last, each with the cause.',
+    summary: 'Lists the groups that rebalanced most recently, each with the cause.',
     input: v.strictObject({ filter: LISTING.filter }),
     right: 'filtered',
     async serve({ filter }, { host, principal }) {
@@ -39,8 +39,7 @@ export const rebalanceRoutes = {
   }),
 
   'GET /group/rebalances': route({
-    summary:
-      'Tells the last rebalances of a group: their causes, their delays and the partitions that moved.',
+    summary: "Returns a group's recent rebalances, with their causes, delays and moved partitions.",
     input: v.strictObject({ group: kafkaString }),
     right: ({ group }) => [onGroup(group)],
     async serve({ group }, { host, principal }) {

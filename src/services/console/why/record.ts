@@ -20,7 +20,7 @@ const READERS_TIMEOUT_MS = 3_000
 
 export const recordTraceRoutes = {
   'GET /record/way': route({
-    summary: 'Tells the batch and the transaction of a record, and where each replica keeps it.',
+    summary: 'Returns the batch and transaction of a record, and where each replica stores it.',
     input: v.strictObject({ topic: kafkaString, partition: partitionNumber, offset: nonNegativeInteger }),
     right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
     async serve(address, { host, principal }) {
@@ -37,7 +37,7 @@ export const recordTraceRoutes = {
         throw apiError(
           503,
           'REPLICA_NOT_AVAILABLE',
-          `no broker with a replica of ${topic}-${partition} answers`,
+          `no broker with a replica of ${topic}-${partition} is responding`,
         )
       // Without a leader, the replica that knows of most commits is the best witness.
       const [best] = copies.toSorted((a, b) => b.committedEnd - a.committedEnd || +b.isLeader - +a.isLeader)
@@ -98,7 +98,7 @@ export const recordTraceRoutes = {
   }),
 
   'GET /record/producer': route({
-    summary: 'Returns the transactional id that has a producer id now.',
+    summary: 'Returns the transactional ID that currently owns a producer ID.',
     input: v.strictObject({ producerId: nonNegativeInteger }),
     right: 'delegated',
     async serve({ producerId }, call) {
