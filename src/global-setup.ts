@@ -9,15 +9,15 @@ import type { EmbeddedBroker } from './embedded/embedded-broker.ts'
 import type { EmbeddedCluster } from './embedded/embedded-cluster.ts'
 import { RemoteBrokers } from './embedded/remote/remote-brokers.ts'
 
-/** A function for a test runner to call before all tests. It returns the one to call after them. */
+/** A function that a test runner calls before all tests. It resolves to the teardown function. */
 export type GlobalSetup = () => Promise<() => Promise<void>>
 
 /**
- * Returns a global setup that starts a broker with these options, or a cluster if they have `nodes`. It sets
- * the variables of `broker.env` for the tests.
+ * Returns a global setup that starts a broker with these options, or a cluster if they include `nodes`. The
+ * variables in `broker.env` are exported to the tests.
  *
- * The default export of this module is `globalSetup()`. jest needs no `globalTeardown`: the broker does not
- * keep the process alive, and ends with it.
+ * The module's default export is `globalSetup()`. Jest does not need a `globalTeardown`, because the broker
+ * does not keep the process alive and stops when it exits.
  *
  * @example
  * ```ts

@@ -57,8 +57,8 @@ export type { NewRecord } from './protocol/new-record.ts'
 export type { FilterCondition, SubscriptionOptions, SubscriptionStatus } from './services/bus/contract.ts'
 
 /**
- * Starts a broker. Resolves when clients can connect to it. Rejects if a setting is invalid or the data
- * folder cannot be used. One process can run several brokers.
+ * Starts a broker in this process, and resolves once clients can connect. Rejects if a setting is invalid or
+ * the data directory cannot be used. One process can run several brokers.
  *
  * @example
  * ```ts
@@ -81,8 +81,8 @@ export async function createBroker(options: BrokerOptions = {}): Promise<Embedde
 }
 
 /**
- * Starts a cluster of three brokers, or of `nodes` brokers. Resolves when clients can connect to all of them.
- * Rejects if an option or a setting is invalid, or if a data folder cannot be used.
+ * Starts a cluster in this process, with three brokers unless you set `nodes`. Resolves once clients can
+ * connect to all of them. Rejects if an option or setting is invalid, or a data directory cannot be used.
  *
  * @example
  * ```ts
@@ -108,8 +108,9 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Embed
 }
 
 /**
- * Connects to a broker that another process has started with `loggerhead run`, `loggerhead/global-setup` or
- * the option `control`, and returns its helpers. `close` ends only this connection, and need not be called.
+ * Connects to a broker that another process started with `loggerhead run`, `loggerhead/global-setup` or the
+ * `control` option, and returns its test helpers. Calling `close` is optional, and closes only this
+ * connection.
  *
  * @example
  * ```ts
@@ -124,7 +125,7 @@ export async function connectBroker(control = process.env.LOGGERHEAD_CONTROL): P
 }
 
 /**
- * Connects to a cluster in another process, as `connectBroker` does to a broker.
+ * Connects to a cluster in another process, like `connectBroker`.
  *
  * @example
  * ```ts

@@ -21,17 +21,17 @@ import type { Store, StoreOperation, StoreSnapshot } from './store/store.ts'
 import type { Results, ReadOptions as StoreReadOptions } from './store/store-view.ts'
 import { openStore, StoreError, type StoreErrorCode } from './store.ts'
 
-/** The options of `open`, besides those of `abstract-level`. */
+/** Options for `open`, in addition to those of `abstract-level`. */
 export interface LevelOpenOptions extends AbstractOpenOptions {
-  /** Memory for blocks or pages, in bytes. The default is 32 MiB. */
+  /** The size of the block or page cache, in bytes. The default is 32 MiB. */
   cacheSize?: number
-  /** Whether the store is only read. Several processes can then open it at the same time. */
+  /** Opens the database read-only, which lets several processes open it at the same time. */
   readOnly?: boolean
 }
 
-/** The options of `new Level`, besides those of `abstract-level`. */
+/** Options for `new Level`, in addition to those of `abstract-level`. */
 export interface LevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<LevelOpenOptions, 'passive'> {
-  /** The engine of a new store: an LSM tree (`lsm`, the default) or a B+tree (`btree`). */
+  /** The storage engine for a new database: an LSM tree (`lsm`, the default) or a B+tree (`btree`). */
   engine?: EngineName
 }
 
@@ -58,8 +58,8 @@ const levelCodes: Partial<Record<StoreErrorCode, string>> = {
 }
 
 /**
- * A database that can take the place of `level` or `classic-level`. It inherits its methods from
- * [abstract-level](https://github.com/Level/abstract-level), which documents them.
+ * A drop-in replacement for `level` or `classic-level`. Its methods are inherited from, and documented by,
+ * [abstract-level](https://github.com/Level/abstract-level).
  *
  * @example
  * ```ts
@@ -76,7 +76,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Buffer | Uint8A
   readonly #engine: EngineName | undefined
   #store: Store<Bytes, Bytes> | undefined
 
-  /** Creates a database in a folder. Without a folder, it is in memory, and ends with the process. */
+  /** Creates a database in a directory. Without one, the data is kept in memory until the process exits. */
   constructor(location?: string, { engine, ...options }: LevelOptions<K, V> = {}) {
     const isInFolder = location !== undefined
     super(
@@ -94,7 +94,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Buffer | Uint8A
     this.#engine = engine
   }
 
-  /** The folder, or undefined if the database is in memory. */
+  /** The directory, or undefined if the database is in memory. */
   get location(): string | undefined {
     return this.#location
   }

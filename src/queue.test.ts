@@ -60,7 +60,7 @@ test('a job has the parts of the record that was added, also with TLS and a logi
   ])
   expect(jobs[0]!.headers).toEqual({ a: Buffer.from('1'), b: [Buffer.from('2'), Buffer.from('3')] })
   const wrong = { ...connection, ...group, sasl: { ...sasl, password: 'guess' } }
-  await expect(work(wrong, () => {})).rejects.toThrow(/refuses app with SCRAM-SHA-256/)
+  await expect(work(wrong, () => {})).rejects.toThrow(/rejected app with SCRAM-SHA-256/)
 })
 
 test('errors are printed without onError, and so are those that onError throws', async () => {
@@ -89,7 +89,7 @@ test('a queue can be used after the broker has refused a job', async () => {
   })
   const mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
   await expect(mails.add({ value: 'x'.repeat(2_000) })).rejects.toMatchObject({ error: 'MESSAGE_TOO_LARGE' })
-  await expect(mails.add({ value: 'a', partition: 7 })).rejects.toThrow('there is none with number 7')
+  await expect(mails.add({ value: 'a', partition: 7 })).rejects.toThrow('partition 7 does not exist')
   const added = mails.add({ value: 'b' })
   await mails.close()
   expect(await added).toEqual({ partition: 0, offset: 0 })
@@ -440,8 +440,8 @@ test('add refuses a timing that is impossible or ambiguous, and stores nothing',
     [{ delay: 5 }, 'did you mean delayMs?'],
     [{ id: 'a' }, 'id requires delayMs, at or cron'],
     [{ id: '', delayMs: 1 }, 'id is ""'],
-    [{ delayMs: 1, timestamp: 1 }, 'gets its timestamp when it is due'],
-    [{ delayMs: 1, partition: 7 }, 'there is none with number 7'],
+    [{ delayMs: 1, timestamp: 1 }, 'cannot have a timestamp'],
+    [{ delayMs: 1, partition: 7 }, 'partition 7 does not exist'],
   ]
   for (const [timing, message] of cases) await expect(mails.add(timing)).rejects.toThrow(message)
   expect([broker.topics().length, await broker.records('mails')]).toEqual([1, []])
@@ -491,11 +491,11 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   await allow('mailer', 'read --topic mails')
   await expect(work({ ...options, from: undefined }, () => {})).rejects.toThrow('access to the group mailer')
   await allow('mailer', 'read,alter-configs --group mailer')
-  await expectError('access to mails.schedules is denied. Allow it, or set schedules: false')
+  await expectError('access to mails.schedules is denied. Grant access, or set schedules: false')
   await allow('mailer', 'read,write --topic mails.schedules')
   await expectError('READ on the group mails.schedules')
   await allow('mailer', 'read --group mails.schedules')
-  await expectError('WRITE on the transactional ids that begin with mails.schedules-')
+  await expectError('WRITE on transactional ids with the prefix mails.schedules-')
   await allow('mailer', 'write --transactional-id mails.schedules- --resource-pattern-type prefixed')
   await expectError('access to mails is denied')
   await allow('mailer', 'write --topic mails')
@@ -536,7 +536,7 @@ test('a worker that cannot mark a job as done does not run it, and uses the righ
   await using mails = await openQueue({ ...as('admin'), topic: 'mails' })
   await mails.add({ value: 'due', delayMs: 0 })
   await expect.poll(() => errors).toContainEqual(expect.stringContaining('mails.schedules is denied'))
-  expect(errors).toContainEqual(expect.stringContaining('a crash can repeat them'))
+  expect(errors).toContainEqual(expect.stringContaining('they may run twice after a crash'))
   await admin(`acl create --allow-principal ${principal} --operation write --topic mails.schedules`)
   await admin(`acl create --allow-principal ${principal} --operation alter-configs --group mailer`)
   await expect.poll(() => mails.scheduled(), { timeout: 30_000 }).toEqual([])

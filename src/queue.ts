@@ -23,9 +23,11 @@ export type { DelayedTiming, FixedTiming, RepeatingTiming, Timing } from './clie
 export type { Handler, Worker, WorkerOptions } from './client/queue/worker.ts'
 export type { NewRecord } from './protocol/new-record.ts'
 
-/** The topic of `openQueue`. */
+/** Options for `openQueue`. */
 export interface QueueOptions {
-  /** The topic for the jobs. The broker creates it if it is missing, and if its settings allow this. */
+  /**
+   * The topic that holds the jobs. If it is missing, the broker creates it, provided its settings allow that.
+   */
   topic: string
 }
 
@@ -42,12 +44,12 @@ const WORKER_OPTIONS = [
 ] as const
 
 /**
- * Starts a worker, which calls the handler for each job. Returning accepts the job. Throwing releases it for
- * another attempt. A job runs at least once, so a handler must tolerate a repetition.
+ * Starts a worker that calls the handler for each job. If the handler returns, the job is accepted. If it
+ * throws, the job is released for another attempt. Delivery is at least once, so make handlers idempotent.
  *
- * Resolves when the worker is a member of its group. Rejects if an option is invalid, if no broker can be
- * reached, or if the worker is refused. From then on it reconnects by itself, and keeps the process alive
- * until it is closed.
+ * Resolves once the worker has joined its group. Rejects if an option is invalid, no broker is reachable, or
+ * the broker refuses the worker. After that, the worker reconnects automatically and keeps the process alive
+ * until you close it.
  *
  * @example
  * ```ts
@@ -82,8 +84,8 @@ function withPlainNumbers({ config }: WorkerOptions): Pick<WorkerOptions, 'confi
 }
 
 /**
- * Connects to a topic, to add jobs to it. A job is an ordinary record, so any other Kafka producer can add
- * jobs too. Rejects if an option is invalid, if no broker can be reached, or if the topic cannot be used.
+ * Opens a topic for adding jobs. A job is an ordinary record, so any Kafka producer can add jobs too. Rejects
+ * if an option is invalid, no broker is reachable, or the topic cannot be used.
  *
  * @example
  * ```ts

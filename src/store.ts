@@ -13,20 +13,20 @@ export type { Store, StoreOperation, StoreSnapshot, WriteOptions } from './store
 export { StoreError, type StoreErrorCode } from './store/store-error.ts'
 export type { Range, ReadOptions, Results } from './store/store-view.ts'
 
-/** The option of `openStore` for keys. Without it, keys are text. */
+/** The `keys` option of `openStore`. Without it, keys are strings. */
 export interface KeysOption<K> {
-  /** The encoding of the keys, which also determines their order. */
+  /** The key encoding, which also determines the sort order. */
   keys: Encoding<K>
 }
 
-/** The option of `openStore` for values. Without it, values are text. */
+/** The `values` option of `openStore`. Without it, values are strings. */
 export interface ValuesOption<V> {
   values: Encoding<V>
 }
 
 /**
- * Opens the store in a folder, or creates it there. Without a folder, the store is in memory, and ends with
- * the process. Rejects with a `StoreError` if the folder cannot be used.
+ * Opens the store in a directory, creating it if necessary. Without a directory, the data is kept in memory
+ * until the process exits. Rejects with a `StoreError` if the directory cannot be used.
  *
  * @example
  * ```ts
@@ -58,6 +58,6 @@ export async function openStore(
   const { keys = text, values = text, ...rest } = options
   for (const [name, encoding] of Object.entries({ keys, values })) requireEncoding(name, encoding)
   if (folder === undefined) return openStoreInMemory({ keys, values }, rest)
-  if (typeof folder !== 'string' || folder === '') rejectArgument('the folder', folder, 'a path')
+  if (typeof folder !== 'string' || folder === '') rejectArgument('the directory', folder, 'a path')
   return openStoreIn({ disk: new NodeDisk(), clock: new NodeClock(), folder }, { keys, values }, rest)
 }

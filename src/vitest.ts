@@ -16,35 +16,35 @@ import { createBroker, createCluster } from './index.ts'
 
 interface Sharing {
   /**
-   * With `file` (the default), all tests of a file share one broker or cluster, which is reset before each
+   * With `file` (the default), all tests in a file share one broker or cluster, which is reset before each
    * test. With `test`, each test gets its own.
    */
   per?: 'file' | 'test'
   /**
-   * Whether clients survive the reset before each test, as with `reset({ keepClients: true })`. Then
-   * `test.beforeAll` and fixtures with the scope `file` can use the broker or cluster, too.
+   * Keeps clients working across the reset before each test, like `reset({ keepClients: true })`. This also
+   * lets `test.beforeAll` and file-scoped fixtures use the broker or cluster.
    */
   keepClients?: boolean
 }
 
-/** The options of `createBroker`, and whether tests share a broker. */
+/** Options for `brokerTest`: those of `createBroker`, plus how tests share the broker. */
 export interface BrokerTestOptions extends BrokerOptions, Sharing {}
 
-/** The options of `createCluster`, and whether tests share a cluster. */
+/** Options for `clusterTest`: those of `createCluster`, plus how tests share the cluster. */
 export interface ClusterTestOptions extends ClusterOptions, Sharing {}
 
-/** The fixtures that test functions receive. */
+/** The fixtures passed to a test that uses a broker. */
 export interface BrokerFixture {
   broker: EmbeddedBroker
 }
 
-/** The fixtures that test functions with a cluster receive. */
+/** The fixtures passed to a test that uses a cluster. */
 export interface ClusterFixture {
   cluster: EmbeddedCluster
 }
 
 /**
- * Returns a vitest `test` function that starts its brokers with these options.
+ * Returns a Vitest `test` function whose `broker` fixture is started with these options.
  *
  * @example
  * ```ts
@@ -53,7 +53,7 @@ export interface ClusterFixture {
  *
  * const test = brokerTest({ topics: [{ name: 'orders', partitions: 2 }] })
  *
- * test('has the topics of its options', ({ broker }) => {
+ * test('starts with the configured topics', ({ broker }) => {
  *   expect(broker.topic('orders')?.partitions).toHaveLength(2)
  * })
  * ```
@@ -64,8 +64,8 @@ export function brokerTest(options: BrokerTestOptions = {}): TestAPI<BrokerFixtu
 }
 
 /**
- * Returns a vitest `test` function that starts its clusters with these options. Before each test, the brokers
- * that a test has killed are started again, and the connections that it has cut are repaired.
+ * Returns a Vitest `test` function whose `cluster` fixture is started with these options. Before each test,
+ * killed brokers are restarted and cut connections are restored.
  *
  * @example
  * ```ts
@@ -114,15 +114,15 @@ function testWith<Name extends 'broker' | 'cluster', Started extends EmbeddedBro
 }
 
 /**
- * A vitest `test` function with one broker for each test file. The broker has the default settings, and keeps
- * its data in memory.
+ * A Vitest `test` function with one broker per test file, which is reset before each test. The broker uses
+ * the default settings and keeps its data in memory.
  *
  * @example
  * ```ts
  * import { test } from 'loggerhead/vitest'
  * import { expect } from 'vitest'
  *
- * test('begins with an empty broker', ({ broker }) => {
+ * test('starts with an empty broker', ({ broker }) => {
  *   expect(broker.topics()).toEqual([])
  * })
  * ```

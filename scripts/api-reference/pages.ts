@@ -64,8 +64,8 @@ class Page {
     const links = (some: readonly Export[]) => some.map(one => this.#link(one.declaration)).join(', ')
     const blocks = [
       `# API of \`${specifier}\``,
-      `The other entry points are ${others.map(one => `[\`${one.specifier}\`](${one.page})`).join(', ')}. ` +
-        '[examples/](../../../examples/README.md) has complete programs.',
+      `Other entry points: ${others.map(one => `[\`${one.specifier}\`](${one.page})`).join(', ')}. ` +
+        'See the [examples](../../../examples/README.md) for complete programs.',
       `- Values: ${links(values!)}\n- Types: ${links(types!)}`,
       ...exports.flatMap(one => this.#section(one)),
     ]

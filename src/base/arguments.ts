@@ -4,7 +4,7 @@
  */
 import { didYouMean } from './did-you-mean.ts'
 
-/** Text, which is encoded as UTF-8, or bytes. */
+/** A string, which is encoded as UTF-8, or raw bytes. */
 export type Bytes = string | Uint8Array
 
 /** Throws an error about an argument. `expected` follows the words "must be". */

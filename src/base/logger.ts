@@ -7,7 +7,7 @@
  */
 import { isError } from './built-ins.ts'
 
-/** The lowest level of the lines that a logger writes. With `silent`, it writes none. */
+/** The minimum level of messages to log. `silent` disables logging. */
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
 export interface LogFields {

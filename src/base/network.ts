@@ -1,7 +1,7 @@
 /** The interface to connections between processes. `base/node/node-network` implements it with TCP. */
 import type { TlsClient, TlsServer } from './tls.ts'
 
-/** A host name or an IP address, with a TCP port. */
+/** A host name or IP address, and a TCP port. */
 export interface Address {
   host: string
   port: number

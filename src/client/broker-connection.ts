@@ -157,7 +157,7 @@ export class BrokerConnection {
     if (!this.supports(SaslHandshake)) return
     const mechanisms = await findMechanisms(this.#ask, '')
     if (mechanisms.length === 0) return
-    const reason = `the broker requires a login (${mechanisms.join(', ')})`
+    const reason = `the broker requires authentication (${mechanisms.join(', ')})`
     throw new ConnectionError(this.address, reason, { code: 'login-required' })
   }
 
@@ -169,8 +169,11 @@ export class BrokerConnection {
     const version = this.#ranges.versionFor(api)
     if (version !== undefined) return version
     const broker = formatAddress(this.address)
-    const remedy = isOwnApi(api) ? ': this needs a current version of Loggerhead' : ''
-    throw new KafkaError('UNSUPPORTED_VERSION', `the broker at ${broker} does not serve ${api.name}${remedy}`)
+    const remedy = isOwnApi(api) ? ': this requires a current version of Loggerhead' : ''
+    throw new KafkaError(
+      'UNSUPPORTED_VERSION',
+      `the broker at ${broker} does not support ${api.name}${remedy}`,
+    )
   }
 
   /** Sends a request, and returns its response. */
@@ -247,7 +250,7 @@ export class BrokerConnection {
     const { world, timeoutMs, tls } = this.#options
     const controller = new AbortController()
     this.onClose = () => controller.abort(new Error('the connection was closed'))
-    const abort = () => controller.abort(Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' }))
+    const abort = () => controller.abort(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' }))
     const timer = world.clock.after(timeoutMs, abort, 'client-dial')
     try {
       const { signal } = controller
@@ -342,7 +345,7 @@ export class BrokerConnection {
         this.#waiting.delete(correlationId)
         reject(this.#timeoutError(api.name, timeoutMs))
         // The other requests have not reached their own timeouts, so their callers may send them again.
-        const reason = `the connection was closed, because ${api.name} got no answer`
+        const reason = `the connection was closed because ${api.name} got no response`
         this.#fail(new ConnectionError(this.address, reason, { code: 'ETIMEDOUT', isTemporary: true }))
       }
       const timer = this.#options.world.clock.after(timeoutMs, expire, 'client-request')
@@ -352,7 +355,7 @@ export class BrokerConnection {
   }
 
   #timeoutError(name: string, timeoutMs: number): ConnectionError {
-    const reason = `no answer to ${name} in ${timeoutMs / 1000} s`
+    const reason = `no response to ${name} in ${timeoutMs / 1000} s`
     return new ConnectionError(this.address, reason, { code: 'ETIMEDOUT', waitedMs: timeoutMs })
   }
 

@@ -28,7 +28,7 @@ export async function describeMembers(
   )
   const self = members.find(({ link }) => link === 'self')
   if (self) return { seenBy: self.id, members }
-  const text = 'this broker has no gossip, because it is Apache Kafka or an older Loggerhead'
+  const text = 'this broker does not support gossip: it is Apache Kafka or an older version of Loggerhead'
   throw new KafkaError('UNSUPPORTED_VERSION', `${text}. Run: loggerhead cluster info`)
 }
 

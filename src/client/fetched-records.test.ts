@@ -91,7 +91,7 @@ test('records before messages of an old format are returned first', async () => 
   const bytes = readOldMessages('v2-then-v1')
   const { records, nextOffset } = await read(bytes, 0)
   expect(records).toHaveLength(3)
-  await expect(read(bytes.subarray(109), nextOffset)).rejects.toThrow(/from offset 3 on have format v1/)
+  await expect(read(bytes.subarray(109), nextOffset)).rejects.toThrow(/from offset 3 onwards use format v1/)
 })
 
 test('decodes many or large records in parts, each with the offset at which the next begins', async () => {

@@ -246,7 +246,7 @@ class Part {
 function refuseOtherFormat(bytes: Buffer, fromOffset: number): void {
   const magic = findOtherMagic(bytes, 0, bytes.length, fromOffset)
   if (magic === undefined) return
-  const text = `the messages from offset ${fromOffset} on have format v${magic}, and only v2 can be read`
+  const text = `the messages from offset ${fromOffset} onwards use format v${magic}, but only v2 is supported`
   throw new KafkaError('UNSUPPORTED_FOR_MESSAGE_FORMAT', text)
 }
 

@@ -219,7 +219,7 @@ export async function deleteGroup(client: KafkaClient, group: string): Promise<K
       if (!isRepeated || error?.error !== 'GROUP_ID_NOT_FOUND') return error
       return new KafkaError(
         error.error,
-        'there is no such group now: an unanswered attempt may have deleted it',
+        'the group no longer exists: an earlier attempt that got no response may have deleted it',
       )
     })
     return undefined

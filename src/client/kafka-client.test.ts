@@ -138,7 +138,7 @@ describe('producing and reading', () => {
     const { client } = await withTopic()
     await sendAll(client, [record('a'), record('b')])
     const beyond = readAll(client, [{ topic: 't', partition: 0, offset: 9, endOffset: 10 }])
-    await expect(beyond).rejects.toThrow('t-0 has offsets 0 to 2, so there is no 9')
+    await expect(beyond).rejects.toThrow('offset 9 is out of range: t-0 has offsets 0 to 2')
     expect(await trimPartitions(client, [{ topic: 't', partition: 0, offset: 1 }])).toEqual([1])
     const found = await readAll(client, [{ topic: 't', partition: 0, offset: 0, endOffset: 2 }])
     expect(found).toEqual([{ partition: 0, offset: 1, value: 'b' }])
@@ -203,14 +203,14 @@ describe('a connection', () => {
     expect(asked).toEqual([5, 0])
     expect(connection.versionFor(Fetch)).toBe(11)
     expect(connection.supports(ListGroups)).toBe(false)
-    await expect(connection.request(ListGroups, {})).rejects.toThrow(/does not serve ListGroups/)
+    await expect(connection.request(ListGroups, {})).rejects.toThrow(/does not support ListGroups/)
     connection.close()
   })
 
   test('fails with a clear message if the peer is missing, silent or not a broker', async () => {
     const silent = await peer(() => undefined)
     await expect(BrokerConnection.open(addressOf(silent), settings)).rejects.toThrow(
-      /no answer to ApiVersions in 0.1 s/,
+      /no response to ApiVersions in 0.1 s/,
     )
     const web = await peer(() => [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n')])
     await expect(BrokerConnection.open(addressOf(web), settings)).rejects.toMatchObject({
@@ -307,7 +307,7 @@ test('a group is not deleted in another cluster because its coordinator is silen
   const bootstrap = [nodes[0]!, foreign].map(({ port }) => ({ host: '127.0.0.1', port }))
   const client = new KafkaClient({ bootstrap, world, timeoutMs: 2_000 })
   open.push(client)
-  await expect(deleteGroup(client, 'g')).rejects.toThrow('no answer')
+  await expect(deleteGroup(client, 'g')).rejects.toThrow('no response')
   expect(await foreign.group('g')).toBeDefined()
 })
 
@@ -527,7 +527,7 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       await producer.submit('t', 0, [record('before')])
       silence(cluster, 1)
       cluster.simulation.network.cut('service', 'broker-1')
-      await expect(producer.submit('t', 0, [record('unanswered')])).rejects.toThrow('no answer')
+      await expect(producer.submit('t', 0, [record('unanswered')])).rejects.toThrow('no response')
       await producer.submit('t', 0, [record('after')])
     }))
 

@@ -105,7 +105,7 @@ async function askOne<Item extends TopicPartition, Response>(
     for (const item of items) {
       outcomes.set(
         item,
-        answers.get(topicPartitionKey(item)) ?? new KafkaError('UNKNOWN_SERVER_ERROR', 'no answer'),
+        answers.get(topicPartitionKey(item)) ?? new KafkaError('UNKNOWN_SERVER_ERROR', 'no response'),
       )
     }
   } catch (error) {

@@ -71,8 +71,8 @@ describe('a client', () => {
   })
 
   test.each([
-    ['a wrong password', users, { ...alice, password: 'hare' }, /refuses alice with PLAIN/],
-    ['a missing login', users, undefined, /requires a login \(PLAIN\)/],
+    ['a wrong password', users, { ...alice, password: 'hare' }, /rejected alice with PLAIN/],
+    ['a missing login', users, undefined, /requires authentication \(PLAIN\)/],
     [
       'another mechanism',
       users,
@@ -85,7 +85,7 @@ describe('a client', () => {
       { ...alice, mechanism: 'SCRAM-SHA-256', isDefault: true },
       /not offer SCRAM-SHA-256, only PLAIN/,
     ],
-    ['a broker without logins', {}, alice, /this port has no logins/],
+    ['a broker without logins', {}, alice, /this port does not use authentication/],
   ] as const)('reports %s at once, without the password', async (_, config, login, text) => {
     const error = await ask(config, login).catch((error: Error) => error)
     expect(error).toMatchObject({ message: expect.stringMatching(text) })
@@ -187,6 +187,6 @@ describe('before its session ends', () => {
     broker.password = 'other'
     await clock.advance(9_000)
     await expect.poll(() => connection.isOpen).toBe(false)
-    await expect(connection.request(ListGroups, {})).rejects.toThrow('refuses alice with PLAIN')
+    await expect(connection.request(ListGroups, {})).rejects.toThrow('rejected alice with PLAIN')
   })
 })

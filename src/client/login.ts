@@ -25,9 +25,9 @@ export interface PasswordLogin {
 /** A token that tells the broker who the user is (RFC 7628). */
 export interface BearerLogin {
   readonly mechanism: 'OAUTHBEARER'
-  /** Returns a token that is still valid. It is called for each login. */
+  /** Returns a valid token. Called each time the client authenticates. */
   readonly token: () => Promise<string>
-  /** Further values for the broker, by name (KIP-342). */
+  /** SASL extensions to send to the broker (KIP-342). */
   readonly extensions?: Readonly<Record<string, string>>
 }
 
@@ -74,7 +74,7 @@ export async function logIn(login: ClientLogin, { address, ask, random }: LoginC
     if (offered.length === 0)
       throw new KafkaError(
         'ILLEGAL_SASL_STATE',
-        `${broker}: this port has no logins, so connect without a user`,
+        `${broker}: this port does not use authentication, so connect without a user`,
       )
     throw new MechanismError(broker, login, offered)
   }
@@ -82,7 +82,7 @@ export async function logIn(login: ClientLogin, { address, ask, random }: LoginC
   const send: SendLogin = async message => {
     const answer = await ask(SaslAuthenticate, { authBytes: message })
     const error = errorOf(answer.errorCode, answer.errorMessage)
-    if (error) throw new KafkaError(error.error, `${broker} refuses ${who}: ${error.message}`)
+    if (error) throw new KafkaError(error.error, `${broker} rejected ${who}: ${error.message}`)
     sessionMs = answer.sessionLifetimeMs
     return answer.authBytes
   }

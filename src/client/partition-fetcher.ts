@@ -392,7 +392,7 @@ export class PartitionFetcher {
     const [end] = await requireOffsets(this.#client, [progress], OffsetSpec.END)
     if (progress.offset > end! || (progress.offset < start! && this.#options.failsBeforeStart)) {
       const { topic, partition, offset } = progress
-      const reason = `${topic}-${partition} has offsets ${start} to ${end}, so there is no ${offset}`
+      const reason = `offset ${offset} is out of range: ${topic}-${partition} has offsets ${start} to ${end}`
       throw new KafkaError('OFFSET_OUT_OF_RANGE', reason)
     }
     progress.offset = Math.max(progress.offset, start!)

@@ -243,7 +243,9 @@ export class Producer {
       queue.waiting.shift()
       // Otherwise a long queue would wait for a lost partition once for each of its batches.
       if (next.caller && next.caller.deadlineMs < nowMs && isStalled)
-        next.caller.reject(new KafkaError('REQUEST_TIMED_OUT', `${queue.topic} takes records too slowly`))
+        next.caller.reject(
+          new KafkaError('REQUEST_TIMED_OUT', `${queue.topic} is accepting records too slowly`),
+        )
       else taken.push(next)
     }
     return { taken, bytes }
@@ -374,7 +376,7 @@ export class Producer {
     }
     const { responses } = await connection.request(Produce, request)
     const answer = responses[0]?.partitionResponses[0]
-    if (!answer) throw new KafkaError('UNKNOWN_SERVER_ERROR', 'the response lacks the partition')
+    if (!answer) throw new KafkaError('UNKNOWN_SERVER_ERROR', 'the response does not include the partition')
     if (answer.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     const error = topicErrorOf(topic, answer.errorCode, reasonIn(answer))
     if (error) throw error
@@ -403,7 +405,7 @@ export function isRecordError(error: unknown): boolean {
 /** Throws unless a topic with `count` partitions has this one. */
 export function requirePartition(topic: string, count: number, partition: number): void {
   if (partition < count) return
-  const reason = `topic ${topic} has ${count} partitions, so there is none with number ${partition}`
+  const reason = `partition ${partition} does not exist: topic ${topic} has ${count} partitions`
   throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
 }
 

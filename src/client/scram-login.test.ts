@@ -40,11 +40,11 @@ test('a name can have any characters, and a client can log in with a delegation 
 test.each([
   ['does not know the password', [challenge, signature.replace('6', '7')], 'has not proved that it knows'],
   ['reports an error in place of its proof', [challenge, 'e=other-error'], 'has not proved that it knows'],
-  ['answers another login', [challenge.replace(nonce, 'x')], 'has answered another login'],
-  ['adds nothing to the nonce', [`r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`], 'answered another login'],
-  ['wants few iterations', [challenge.replace('4096', '1000')], 'demands 1000 iterations'],
-  ['wants very many iterations', [challenge.replace('4096', '9000000')], 'demands 9000000 iterations'],
-  ['speaks another language', ['hello'], 'does not belong to SCRAM'],
+  ['answers another login', [challenge.replace(nonce, 'x')], 'nonce does not match'],
+  ['adds nothing to the nonce', [`r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`], 'nonce does not match'],
+  ['wants few iterations', [challenge.replace('4096', '1000')], 'requires 1000 iterations'],
+  ['wants very many iterations', [challenge.replace('4096', '9000000')], 'requires 9000000 iterations'],
+  ['speaks another language', ['hello'], 'invalid SCRAM response'],
 ])('a client does not trust a broker that %s', async (_, answers, reason) => {
   await expect(logIn(answers)).rejects.toThrow(reason)
 })

@@ -43,18 +43,19 @@ export async function logInWithScram(send: SendLogin, account: ScramUser, random
   const expected = hmac(hashName, hmac(hashName, salted, 'Server Key'), text)
   const shown = /^v=([^,]+)/.exec(answer)?.[1] ?? ''
   if (!isSameSecret(Buffer.from(shown, 'base64'), expected))
-    throw new ScramError('the broker has not proved that it knows this user')
+    throw new ScramError(
+      "the broker's SCRAM signature is invalid, so it has not proved that it knows this user",
+    )
 }
 
 function parseChallenge(text: string, nonce: string) {
   const [, bothNonces, salt, iterations] = /^r=([^,]+),s=([^,]+),i=(\d+)(?:,|$)/.exec(text) ?? []
-  if (!bothNonces || !salt)
-    throw new ScramError('the broker has sent an answer that does not belong to SCRAM')
+  if (!bothNonces || !salt) throw new ScramError('the broker sent an invalid SCRAM response')
   if (!bothNonces.startsWith(nonce) || bothNonces === nonce)
-    throw new ScramError('the broker has answered another login')
+    throw new ScramError("the broker's SCRAM nonce does not match this authentication attempt")
   const count = Number(iterations)
   if (count < ITERATIONS_MIN || count > ITERATIONS_MAX)
-    throw new ScramError(`the broker demands ${iterations} iterations, which is not safe`)
+    throw new ScramError(`the broker requires ${iterations} iterations, which is outside the safe range`)
   return { bothNonces, salt: Buffer.from(salt, 'base64'), iterations: count }
 }
 

@@ -14,100 +14,98 @@ import type { ClusterDeclaration } from './cluster-declaration.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
 import { type NewTopic, newTopicOf } from './topics.ts'
 
-/** The options of `createBroker`. */
+/** Options for `createBroker`. */
 export interface BrokerOptions {
-  /** The data folder. Without a data folder, the data is in memory, and is lost when the broker closes. */
+  /** The data directory. Without one, data is kept in memory and is lost when the broker closes. */
   dataDir?: string
-  /** The port for clients. The default, 0, chooses any free port. */
+  /** The port for Kafka clients. The default, 0, picks a free port. */
   port?: number
-  /** The host to listen on. The default, `localhost`, means both loopback addresses. */
+  /** The host to listen on. The default, `localhost`, listens on both loopback addresses. */
   host?: string
-  /** Whether clients connect with TLS. They must then trust the certificate in `authority`. */
+  /** Enables TLS. Clients must trust the certificate in `broker.authority`. */
   tls?: boolean
   /**
-   * The password of each user, such as `{ app: 'secret' }`. Clients must then log in, with PLAIN,
-   * SCRAM-SHA-256 or SCRAM-SHA-512. Clients of etcd, the schema registry and the event bus must log in, too.
-   * For S3, the name and the password of the first user are the key in `broker.s3`.
+   * Usernames and passwords, such as `{ app: 'secret' }`. Kafka clients must then authenticate with PLAIN,
+   * SCRAM-SHA-256 or SCRAM-SHA-512. The key-value store, schema registry and event bus also require
+   * authentication. For S3, the first user's name and password become the access key in `broker.s3`.
    */
   users?: Readonly<Record<string, string>>
   /**
-   * Development mode: writes are not synced to disk, and groups start without delay. By default, development
-   * mode is on if the data is in memory, and off if it is on disk.
+   * Development mode: writes are not synced to disk, and groups start without a delay. The default is true if
+   * the data is in memory, and false if it is on disk.
    */
   dev?: boolean
   /**
-   * The port for health and metrics, at the URL in `broker.httpUrl`, or 0 for any free port. By default, they
-   * are not served.
+   * The port for health checks and metrics at `broker.httpUrl`, or 0 for a free port. By default, they are
+   * not served.
    */
   httpPort?: number
   /**
-   * Whether the key-value store listens for clients of etcd, at the URL in `broker.kvUrl`. `true` means any
-   * free port, and a number means that port. The default is false, and `broker.kv` works even so.
+   * Serves the etcd API at `broker.kvUrl`. Pass `true` for a free port, or a port number. The default is
+   * false. The `broker.kv` helpers work without this option.
    */
   kv?: boolean | number
   /**
-   * Whether the schema registry listens, at the URL in `broker.schemaRegistryUrl`. `true` means any free
-   * port, and a number means that port. The default is false.
+   * Serves the schema registry at `broker.schemaRegistryUrl`. Pass `true` for a free port, or a port number.
+   * The default is false.
    */
   schemaRegistry?: boolean | number
   /**
-   * Whether the event bus listens, at the URL in `broker.eventsUrl`. `true` means any free port, and a number
-   * means that port. The default is false.
+   * Serves the event bus at `broker.eventsUrl`. Pass `true` for a free port, or a port number. The default is
+   * false.
    */
   events?: boolean | number
   /**
-   * Whether S3's API is served, with the options for a client in `broker.s3`. `true` means any free port, and
-   * a number means that port. The default is true with `buckets`, and otherwise false.
+   * Serves the S3 API, with client options in `broker.s3`. Pass `true` for a free port, or a port number. The
+   * default is true if `buckets` is set, and false otherwise.
    */
   s3?: boolean | number
   /** Buckets to create before `createBroker` resolves, such as `['uploads']`. */
   buckets?: readonly string[]
   /**
-   * Whether volumes are served over NBD, at the URL in `broker.volumesUrl`. `true` means any free port, and a
-   * number means that port. `loggerhead volume create` also needs `console`. The default is false.
+   * Serves volumes over NBD at `broker.volumesUrl`. Pass `true` for a free port, or a port number. The
+   * default is false. `loggerhead volume create` also requires the `console` option.
    */
   volumes?: boolean | number
   /**
-   * Whether file systems are served over NFS, at the URL in `broker.filesUrl`. `true` means any free port,
-   * and a number means that port. `loggerhead files create` also needs `console`. The default is false.
+   * Serves file systems over NFS at `broker.filesUrl`. Pass `true` for a free port, or a port number. The
+   * default is false. `loggerhead files create` also requires the `console` option.
    */
   files?: boolean | number
   /**
-   * Whether the console is served, at the URL in `broker.consoleUrl`. `true` means any free port, and a
-   * number means that port. Health and metrics share it. The default is false.
+   * Serves the console at `broker.consoleUrl`, on the same port as health checks and metrics. Pass `true` for
+   * a free port, or a port number. The default is false.
    */
   console?: boolean | number
-  /**
-   * Topics to create before `createBroker` resolves. If only a name is given, the topic has the broker's
-   * default settings.
-   */
+  /** Topics to create before `createBroker` resolves. A plain name uses the broker's default settings. */
   topics?: readonly (string | NewTopic)[]
   /**
-   * The path of a YAML file for `loggerhead apply`, or its contents as an object. Its topics, schemas, group
-   * settings, users, ACLs and quotas exist when `createBroker` resolves, and again after each `reset`. An
-   * invalid declaration rejects with its line. The option turns on neither logins nor the authorizer.
+   * The path of a YAML file for `loggerhead apply`, or the same contents as an object. The topics, schemas,
+   * group settings, users, ACLs and quotas that it declares exist when `createBroker` resolves, and again
+   * after each `reset`. If the declaration is invalid, the error includes the line number. This option does
+   * not enable authentication or authorization.
    */
   apply?: string | ClusterDeclaration
   /**
-   * The release of Apache Kafka that you run in production, from `'2.8'` on, such as `'3.6'` or `'3.6.1'`.
-   * Clients then get only its APIs and their versions, so a test fails if it needs a later feature. The
-   * helpers and the services still have everything. Settings and their defaults stay those of Loggerhead.
+   * The Apache Kafka version that you run in production, such as `'3.6'` or `'3.6.1'`. The oldest supported
+   * is `'2.8'`. Clients are offered only that version's APIs, so a test that relies on a newer feature fails.
+   * The helpers and services are not restricted, and settings keep Loggerhead's names and defaults.
    */
   kafkaVersion?: string | undefined
-  /** Settings with Kafka's names, such as `{ 'num.partitions': 3 }`. */
+  /** Broker settings, using Kafka's names, such as `{ 'num.partitions': 3 }`. */
   config?: BrokerSettings
-  /** Settings that Loggerhead does not know. They are reported to clients but have no effect. */
+  /** Settings that Loggerhead does not recognize. They are reported to clients but have no effect. */
   extraConfig?: Readonly<Record<string, string | number | boolean>>
-  /** The lowest level of messages that are logged. The default is `silent`. */
+  /** The minimum level of messages to log. The default is `silent`. */
   logLevel?: LogLevel
   /**
-   * Whether the broker runs in a thread of its own. It then answers while the program blocks, as in
-   * `spawnSync`. The helpers are the same.
+   * Runs the broker in a worker thread, so that it keeps responding while your program is blocked, for
+   * example in `spawnSync`. The helpers work the same way.
    */
   thread?: boolean
   /**
-   * Whether other processes of this machine can use the helpers, with `connectBroker` and the variables in
-   * `broker.env`. The broker then runs in a thread of its own, and opens a port with a random token.
+   * Lets other processes on this machine use the helpers, through `connectBroker` and the variables in
+   * `broker.env`. The broker then runs in a worker thread, and opens a port protected by a random token.
    */
   control?: boolean
 }
@@ -146,13 +144,13 @@ export function requireKnownOptions(
   caller: string,
   services?: Services,
 ): void {
-  requireKnown(Object.keys(options), Object.keys(known), `option of ${caller}`)
-  requireKnown(Object.keys(options.config ?? {}), [...allSettings(services).keys()], 'setting')
+  requireKnown(Object.keys(options), Object.keys(known), `an option of ${caller}`)
+  requireKnown(Object.keys(options.config ?? {}), [...allSettings(services).keys()], 'a setting')
 }
 
 function requireKnown(names: Iterable<string>, known: readonly string[], what: string): void {
   for (const name of names) {
-    if (!known.includes(name)) throw new TypeError(`${name} is no ${what}${didYouMean(name, known)}`)
+    if (!known.includes(name)) throw new TypeError(`${name} is not ${what}${didYouMean(name, known)}`)
   }
 }
 
@@ -171,7 +169,7 @@ export function securityOf(
   // The message does not show the value, because it has passwords.
   if (!isObject(users) || !parseUsers(JSON.stringify(users)))
     throw new TypeError(
-      "users must have a password for each name, as in { app: 'secret' }, and none may be empty",
+      "users must map each name to a password, as in { app: 'secret' }, and neither may be empty",
     )
   const logins = {
     'loggerhead.users': JSON.stringify(users),

@@ -9,7 +9,7 @@ import { isTemporaryError, type LiveNodes } from './live-nodes.ts'
 const ACCESS_KEY = 'loggerhead.s3.access.key.id'
 const SECRET_KEY = 'loggerhead.s3.secret.access.key'
 
-/** The options for `new S3Client()` of Amazon's SDK. */
+/** Options to pass to `new S3Client()` in the AWS SDK. */
 export interface S3Options {
   /** The URL of the S3 API, such as `http://127.0.0.1:9000`. */
   readonly endpoint: string

@@ -23,7 +23,9 @@ export function compactTopic(nodes: LiveNodes, name: string): Promise<void> {
     const { isCompacted, tier } = partition.log.settings
     if (!isCompacted) throw wrongPolicy(name, 'compact', 'delete')
     if (tier) {
-      const text = `topic ${name} has remote.storage.enable=true, so it is compacted only in its bucket, in the background. Create it without this setting`
+      const text =
+        `topic ${name} has remote.storage.enable=true, so it is only compacted in its bucket, in the ` +
+        'background. Create it without this setting'
       throw new KafkaError('POLICY_VIOLATION', text)
     }
     await awaitMarkers(nodes, partition)
@@ -85,7 +87,7 @@ async function closeActiveSegments(nodes: LiveNodes, leader: Partition, replicas
       partition.replica.whileHeld(async () => {
         const { log } = partition
         if (log.endOffset !== endOffset)
-          throw new KafkaError('NOT_LEADER_OR_FOLLOWER', `${log.folder} has another leader`)
+          throw new KafkaError('NOT_LEADER_OR_FOLLOWER', `the leader of ${log.folder} has changed`)
         if (log.active) await log.rollEarly()
       }),
     )

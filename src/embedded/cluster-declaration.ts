@@ -21,8 +21,8 @@ type AclOperationName =
   | 'two-phase-commit'
 
 /**
- * What a cluster should contain, as in the file of `loggerhead apply`. Paths are relative to the working
- * directory.
+ * The desired contents of a cluster, in the same shape as the file for `loggerhead apply`. Paths are relative
+ * to the working directory.
  *
  * @example
  * ```ts
@@ -37,11 +37,11 @@ type AclOperationName =
 export interface ClusterDeclaration {
   /** Topics, by name. */
   topics?: Readonly<Record<string, TopicDeclaration | null>>
-  /** The settings of groups, by group id. */
+  /** Group settings, by group ID. */
   groups?: Readonly<Record<string, { config?: Readonly<Record<string, SettingValue>> }>>
-  /** Users, by name, each with the variable or the file that contains its password. */
+  /** Users, by name, each with the environment variable or file that contains its password. */
   users?: Readonly<Record<string, { password: { env: string } | { file: string } }>>
-  /** Access rules. Each has either `allow` or `deny`. A name that ends in `*` is a prefix. */
+  /** ACLs. Each has either `allow` or `deny`. A name that ends in `*` is a prefix. */
   acls?: readonly {
     principal: OneOrMore<string>
     allow?: OneOrMore<AclOperationName>
@@ -52,7 +52,7 @@ export interface ClusterDeclaration {
     cluster?: true
     host?: OneOrMore<string>
   }[]
-  /** Client quotas. The name `<default>` means all users, client ids or addresses without their own. */
+  /** Client quotas. The name `<default>` applies to every user, client ID or IP without its own quota. */
   quotas?: readonly {
     user?: string
     clientId?: string
@@ -65,25 +65,25 @@ export interface ClusterDeclaration {
   }[]
 }
 
-/** A topic of a `ClusterDeclaration`. */
+/** A topic in a `ClusterDeclaration`. */
 export interface TopicDeclaration {
-  /** The number of partitions. The default is the broker's setting `num.partitions`. */
+  /** The number of partitions. The default is the broker's `num.partitions`. */
   partitions?: number
-  /** The replication factor. It is lowered to the number of brokers. */
+  /** The replication factor, capped at the number of brokers. */
   replicas?: number
-  /** Settings with Kafka's names, such as `{ 'retention.ms': '7d' }`. */
+  /** Topic settings, using Kafka's names, such as `{ 'retention.ms': '7d' }`. */
   config?: TopicSettings
-  /** The schemas of the subjects `TOPIC-key` and `TOPIC-value`. */
+  /** The schemas for the subjects `TOPIC-key` and `TOPIC-value`. */
   schemas?: { key?: SchemaDeclaration; value?: SchemaDeclaration }
 }
 
-/** The schema of a topic's keys or values. It has either `file` or `text`. */
+/** The schema of a topic's keys or values. Set either `file` or `text`. */
 export interface SchemaDeclaration {
   /** The path of the file that contains the schema. */
   file?: string
   /** The schema itself. */
   text?: string
-  /** The format. By default, it follows from the extension `.avsc`, `.json` or `.proto`. */
+  /** The format. By default, it is inferred from the file extension: `.avsc`, `.json` or `.proto`. */
   type?: 'avro' | 'json' | 'protobuf'
   /** The compatibility level of the subject. */
   compatibility?: 'NONE' | `${'BACKWARD' | 'FORWARD' | 'FULL'}${'' | '_TRANSITIVE'}`

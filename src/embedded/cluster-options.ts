@@ -21,33 +21,33 @@ import {
 import { fixedKeyOf } from './buckets.ts'
 import { settingTextsOf } from './settings.ts'
 
-/** The options of `createCluster`. Those without a comment are the same as for `createBroker`. */
+/** Options for `createCluster`. Those not listed here are the same as for `createBroker`. */
 export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'> {
   /** The number of brokers, from 2 to 9. The default is 3. */
   nodes?: number
   /**
-   * The data folder. Each broker has a subfolder that is named after its id. Without a data folder, the data
-   * is in memory, and is lost when the cluster closes.
+   * The data directory. Each broker uses a subdirectory named after its ID. Without one, data is kept in
+   * memory and is lost when the cluster closes.
    */
   dataDir?: string
-  /** The port of the first broker. The others count up. The default, 0, chooses any free ports. */
+  /** The first broker's port. The others use the following ports. The default, 0, picks free ports. */
   port?: number
   /**
-   * Whether each broker serves the schema registry. `true` means any free ports. A number is the port of the
-   * first broker, and the others count up. The default is false.
+   * Serves the schema registry on every broker. Pass `true` for free ports, or the first broker's port, in
+   * which case the others use the following ports. The default is false.
    */
   schemaRegistry?: boolean | number
-  /** Whether each broker serves clients of etcd. The ports are as for `schemaRegistry`. */
+  /** Serves the etcd API on every broker. Ports work as for `schemaRegistry`. */
   kv?: boolean | number
-  /** Whether each broker serves the event bus. The ports are as for `schemaRegistry`. */
+  /** Serves the event bus on every broker. Ports work as for `schemaRegistry`. */
   events?: boolean | number
-  /** Whether each broker serves S3's API. The ports are as for `schemaRegistry`. `buckets` implies `true`. */
+  /** Serves the S3 API on every broker. Ports work as for `schemaRegistry`. `buckets` implies `true`. */
   s3?: boolean | number
-  /** Whether each broker serves volumes over NBD. The ports are as for `schemaRegistry`. */
+  /** Serves volumes over NBD on every broker. Ports work as for `schemaRegistry`. */
   volumes?: boolean | number
-  /** Whether each broker serves file systems over NFS. The ports are as for `schemaRegistry`. */
+  /** Serves file systems over NFS on every broker. Ports work as for `schemaRegistry`. */
   files?: boolean | number
-  /** Whether each broker serves the console, health and metrics. The ports are as for `schemaRegistry`. */
+  /** Serves the console, health checks and metrics on every broker. Ports work as for `schemaRegistry`. */
   console?: boolean | number
 }
 
@@ -114,7 +114,8 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
   const secured = findSecuredListener({ flags: flagsOf(own) })
   if (secured)
     throw new TypeError(
-      `${secured.text}, but a cluster chooses its listeners itself: leave the setting out. The options users and tls secure them`,
+      `${secured.text}, but a cluster configures its own listeners: remove the setting, and use the ` +
+        'users and tls options to secure them',
     )
   const replicas = Math.min(3, nodeIds.length)
   const advertised = allPorts().flatMap(({ advertisedSetting }) => advertisedSetting ?? [])

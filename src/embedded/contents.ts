@@ -31,20 +31,26 @@ import {
 } from './topics.ts'
 import { type Waits, waitsOf } from './waits.ts'
 
-/** The topics, records, groups and keys of a broker or a cluster. */
+/** Helpers for the topics, records, groups and keys of a broker or cluster. */
 export interface Contents extends Waits {
-  /** The key-value store. It is created when it is used for the first time. */
+  /** The key-value store, which is created on first use. */
   readonly kv: KeyValues
 
-  /**
-   * Returns all topics, sorted by name. If `internal` is true, topics that the broker itself writes are
-   * included.
-   */
+  /** Returns all topics, sorted by name. Internal topics are included only if `internal` is true. */
   topics(options?: { internal?: boolean }): TopicView[]
-  /** Returns one topic, which may be internal, or undefined if it does not exist. */
+  /**
+   * Returns a topic, including an internal one, or undefined if it does not exist.
+   *
+   * @example
+   * ```ts
+   * await broker.produce('orders', { value: 'tea' })
+   * broker.topic('orders')?.partitions[0]?.endOffset // 1
+   * ```
+   */
   topic(name: string): TopicView | undefined
   /**
-   * Creates a topic, and resolves when clients can use it. Throws a `KafkaError` if it cannot be created.
+   * Creates a topic, and resolves once clients can use it. Throws a `KafkaError` if it cannot be created, for
+   * example with `TOPIC_ALREADY_EXISTS`.
    *
    * @example
    * ```ts
@@ -52,12 +58,17 @@ export interface Contents extends Waits {
    * ```
    */
   createTopic(name: string, options?: NewTopicOptions): Promise<TopicView>
-  /** Deletes a topic with its records and the offsets that groups have committed for it. */
+  /**
+   * Deletes a topic, its records and the offsets that groups have committed for it. Throws a `KafkaError`
+   * with `UNKNOWN_TOPIC_OR_PARTITION` if it does not exist.
+   */
   deleteTopic(name: string): Promise<void>
 
   /**
-   * Returns the records that a consumer with `read_committed` can read now. `as` selects text (the default),
-   * buffers, values parsed from JSON, or values that are decoded with their schemas from the registry.
+   * Returns the records that a `read_committed` consumer can currently read, sorted by partition and offset.
+   * `as` selects how they are decoded: as `text` (the default), as a `buffer`, as `json`, or with their
+   * `schema` from the registry. Throws a `KafkaError` if the topic does not exist, and a `SyntaxError` if a
+   * value cannot be decoded.
    *
    * @example
    * ```ts
@@ -80,8 +91,8 @@ export interface Contents extends Waits {
     options: ReadOptions & { as: 'schema' },
   ): Promise<TopicRecord<Value, string, Key>[]>
   /**
-   * Appends one record or several, and returns the partition and offset of each. Creates a missing topic,
-   * unless `auto.create.topics.enable` is off. Throws a `KafkaError` if the broker refuses the records.
+   * Appends one or more records, and returns the partition and offset of each. A missing topic is created
+   * unless `auto.create.topics.enable` is false. Throws a `KafkaError` if the broker rejects the records.
    *
    * @example
    * ```ts
@@ -94,10 +105,10 @@ export interface Contents extends Waits {
   produce(topic: string, record: NewRecord): Promise<RecordMetadata>
   produce(topic: string, records: readonly NewRecord[]): Promise<RecordMetadata[]>
   /**
-   * Compacts a topic now, up to its last record, and resolves when consumers see the result. A tombstone
-   * stays for `delete.retention.ms` after the first compaction. Compaction ends at the first open
-   * transaction, and at the first batch that is younger than `min.compaction.lag.ms`. Throws a `KafkaError`
-   * if the topic does not exist, is internal or tiered, or lacks `compact` in its `cleanup.policy`.
+   * Compacts a topic immediately, up to its last record, and resolves once consumers can see the result.
+   * Tombstones are kept for `delete.retention.ms` after the first compaction. Compaction stops at the first
+   * open transaction, and at the first batch younger than `min.compaction.lag.ms`. Throws a `KafkaError` if
+   * the topic does not exist, is internal or tiered, or its `cleanup.policy` does not include `compact`.
    *
    * @example
    * ```ts
@@ -109,9 +120,9 @@ export interface Contents extends Waits {
    */
   compact(topic: string): Promise<void>
   /**
-   * Deletes the oldest records of each partition now, as far as `retention.ms` or `retention.bytes` allows,
-   * and resolves when consumers see the result. The age of a record is that of its timestamp. Throws a
-   * `KafkaError` if the topic does not exist, is internal, or lacks `delete` in its `cleanup.policy`.
+   * Immediately deletes the records that exceed `retention.ms` or `retention.bytes` in each partition, and
+   * resolves once consumers can see the result. A record's age is based on its timestamp. Throws a
+   * `KafkaError` if the topic does not exist, is internal, or its `cleanup.policy` does not include `delete`.
    *
    * @example
    * ```ts
@@ -123,13 +134,21 @@ export interface Contents extends Waits {
    */
   applyRetention(topic: string): Promise<void>
 
-  /** Returns all groups, sorted by id. */
+  /** Returns all groups, sorted by ID. */
   groups(): Promise<GroupView[]>
-  /** Returns one group with its members, committed offsets and lag, or undefined if it does not exist. */
+  /**
+   * Returns a group with its members, committed offsets and lag, or undefined if it does not exist.
+   *
+   * @example
+   * ```ts
+   * const billing = await broker.group('billing')
+   * console.log(billing?.state, billing?.lag) // Stable 0
+   * ```
+   */
   group(id: string): Promise<GroupView | undefined>
   /**
-   * Removes a member from its group as if its session had timed out, so that a test of a crash need not wait
-   * for that. Throws a `KafkaError` if there is no such member.
+   * Removes a member from its group as if its session had timed out, so that you can test a consumer crash
+   * without waiting. Throws a `KafkaError` if the member does not exist.
    *
    * @example
    * ```ts
@@ -139,9 +158,9 @@ export interface Contents extends Waits {
    */
   expireMember(group: string, id: string): Promise<void>
   /**
-   * Ends all locks of a share group as if their time was over, so that a test need not wait 30 seconds. Each
-   * of these deliveries has failed: the record comes again, unless it has reached the delivery limit. Throws
-   * a `KafkaError` if there is no such share group.
+   * Expires all of a share group's record locks, so that a test does not have to wait 30 seconds. Each
+   * affected delivery counts as failed, and the record is redelivered unless it has reached the delivery
+   * limit. Throws a `KafkaError` if the share group does not exist.
    *
    * @example
    * ```ts
@@ -151,20 +170,21 @@ export interface Contents extends Waits {
   expireLocks(group: string): Promise<void>
 
   /**
-   * Lets the broker push the events of topics to a URL, and returns the secret of its signatures. This needs
-   * no open port. If the subscription exists, it gets these options and a further secret.
+   * Creates a subscription that pushes events from topics to a URL, and returns its signing secret. This does
+   * not require the `events` option. If the subscription already exists, its options are replaced and it gets
+   * an additional secret.
    *
    * @example
    * ```ts
    * await broker.createTopic('orders')
    * const sink = 'http://localhost:3000/hook'
    * const { secret } = await broker.subscribe('billing', { topics: ['orders'], sink })
-   * await broker.produce('orders', { value: { total: 5 } }) // the sink gets a POST
+   * await broker.produce('orders', { value: { total: 5 } }) // the sink receives a POST
    * ```
    */
   subscribe(name: string, options: SubscriptionOptions): Promise<{ secret: string }>
   /**
-   * Returns the state and the counters of a subscription, or undefined if it does not exist.
+   * Returns the state and counters of a subscription, or undefined if it does not exist.
    *
    * @example
    * ```ts
@@ -174,12 +194,12 @@ export interface Contents extends Waits {
    */
   subscription(name: string): Promise<SubscriptionStatus | undefined>
   /**
-   * Makes the retries that wait in a subscription due now, so that a test need not wait for the back-off. It
-   * does not wait for their attempts. Throws if there is no such subscription.
+   * Makes a subscription's pending retries due immediately, so that a test does not have to wait for the
+   * back-off. Does not wait for the attempts to finish. Throws if the subscription does not exist.
    *
    * @example
    * ```ts
-   * await broker.retryNow('billing') // the sink gets the failed event again
+   * await broker.retryNow('billing') // the failed event is delivered again
    * ```
    */
   retryNow(name: string): Promise<void>

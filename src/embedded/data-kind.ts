@@ -19,7 +19,7 @@ async function findMembers(disk: Disk, folder: string): Promise<string[]> {
 export async function requireFolderOfBroker(disk: Disk, folder: string): Promise<void> {
   const members = await findMembers(disk, folder)
   if (members.length === 0) return
-  const text = `${folder} has the data of a cluster with ${members.length} brokers`
+  const text = `${folder} contains the data of a cluster with ${members.length} brokers`
   throw new Error(`${text}: open it with createCluster, or choose another dataDir`)
 }
 
@@ -34,7 +34,7 @@ export async function findFolderClusterId(
   nodes: number,
 ): Promise<string | undefined> {
   if (await disk.exists(`${folder}/${META_FILE}`)) {
-    const text = `${folder} has the data of a single broker`
+    const text = `${folder} contains the data of a single broker`
     throw new Error(`${text}: open it with createBroker, or choose another dataDir`)
   }
   const members = await findMembers(disk, folder)
@@ -42,6 +42,7 @@ export async function findFolderClusterId(
   const greatest = Math.max(...members.map(Number))
   if (greatest <= nodes) return (await requireIdentity(disk, `${folder}/${members[0]}`)).clusterId
   throw new Error(
-    `${folder} has the data of a cluster with ${greatest} brokers: set nodes to ${greatest}, or choose another dataDir`,
+    `${folder} contains the data of a cluster with ${greatest} brokers: set nodes to ${greatest}, or ` +
+      'choose another dataDir',
   )
 }

@@ -25,22 +25,22 @@ import { authorityOf, whenCertified } from './managed-certificates.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
 
-/** A broker with its helpers for tests. `createBroker` and `connectBroker` return it. */
+/** A running broker and its test helpers. `createBroker` and `connectBroker` return it. */
 export interface EmbeddedBroker extends Contents {
-  /** The address of the first listener as `host:port`, for a client's list of brokers. */
+  /** The first listener's address as `host:port`. Use it as a client's bootstrap address. */
   readonly address: string
   readonly port: number
   readonly listeners: readonly Address[]
-  /** The certificate that clients must trust, in the PEM format. Undefined without TLS, and with ACME. */
+  /** The CA certificate that clients must trust, in PEM format. Undefined without TLS, or with ACME. */
   readonly authority: string | undefined
   readonly clusterId: string
-  /** The URL for health and metrics. Throws without the option `httpPort` or `console`. */
+  /** The URL for health checks and metrics. Throws unless the `httpPort` or `console` option is set. */
   readonly httpUrl: string
-  /** The URL for clients of etcd, such as `http://127.0.0.1:2379`. Throws without the option `kv`. */
+  /** The URL for etcd clients, such as `http://127.0.0.1:2379`. Throws unless the `kv` option is set. */
   readonly kvUrl: string
   /**
-   * The URL of the schema registry, such as `http://127.0.0.1:8081`. Throws without the option
-   * `schemaRegistry`.
+   * The URL of the schema registry, such as `http://127.0.0.1:8081`. Throws unless the `schemaRegistry`
+   * option is set.
    *
    * @example
    * ```ts
@@ -49,7 +49,7 @@ export interface EmbeddedBroker extends Contents {
    */
   readonly schemaRegistryUrl: string
   /**
-   * The URL of the event bus, such as `http://127.0.0.1:8082`. Throws without the option `events`.
+   * The URL of the event bus, such as `http://127.0.0.1:8082`. Throws unless the `events` option is set.
    *
    * @example
    * ```ts
@@ -58,7 +58,7 @@ export interface EmbeddedBroker extends Contents {
    */
   readonly eventsUrl: string
   /**
-   * The options for a client of S3. Throws without the option `buckets` or `s3`.
+   * Options for an S3 client. Throws unless the `buckets` or `s3` option is set.
    *
    * @example
    * ```ts
@@ -68,37 +68,39 @@ export interface EmbeddedBroker extends Contents {
    * ```
    */
   readonly s3: S3Options
-  /** The URL for clients of NBD, such as `nbd://127.0.0.1:10809`. Throws without the option `volumes`. */
+  /** The URL for NBD clients, such as `nbd://127.0.0.1:10809`. Throws unless the `volumes` option is set. */
   readonly volumesUrl: string
-  /** The URL for clients of NFS, such as `nfs://127.0.0.1:2049`. Throws without the option `files`. */
+  /** The URL for NFS clients, such as `nfs://127.0.0.1:2049`. Throws unless the `files` option is set. */
   readonly filesUrl: string
   /**
-   * The URL of the console, such as `http://127.0.0.1:9644`. Throws without the option `console`.
+   * The URL of the console, such as `http://127.0.0.1:9644`. Throws unless the `console` option is set.
    *
    * @example
    * ```ts
-   * console.log(`look inside the broker at ${broker.consoleUrl}`)
+   * console.log(`console: ${broker.consoleUrl}`)
    * ```
    */
   readonly consoleUrl: string
   /**
-   * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
-   * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and
-   * LOGGERHEAD_SCHEMA_REGISTRY_URL have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of
-   * the event bus. With S3, AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead
-   * Amazon's SDKs there. With the option `console` or `httpPort`, LOGGERHEAD_HTTP_URL has `httpUrl`.
-   * With the option `kv`, ETCDCTL_ENDPOINTS has `kvUrl`. With the option `control`,
-   * LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   * Environment variables that point other processes at this broker:
+   *
+   * - Always: `KAFKA_BROKERS`, `KAFKA_BOOTSTRAP_SERVERS` and `LOGGERHEAD_BROKERS`
+   * - With `schemaRegistry`: `SCHEMA_REGISTRY_URL` and `LOGGERHEAD_SCHEMA_REGISTRY_URL`
+   * - With `events`: `LOGGERHEAD_EVENTS_URL`
+   * - With S3: `AWS_ENDPOINT_URL_S3`, `AWS_REGION`, `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`
+   * - With `console` or `httpPort`: `LOGGERHEAD_HTTP_URL`
+   * - With `kv`: `ETCDCTL_ENDPOINTS`
+   * - With `control`: `LOGGERHEAD_CONTROL`, which `connectBroker` reads
    */
   readonly env: Readonly<Record<string, string>>
-  /** Injects errors, delays and dropped connections into the requests that you choose. */
+  /** Injects errors, delays and dropped connections into selected requests. */
   readonly faults: Faults
 
   /**
-   * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys, schemas,
-   * buckets and faults. Then the topics, buckets and users in the options of `createBroker` exist again, and
-   * all that `apply` declares. The port and all connections stay open. With `keepClients`, consumers and
-   * producers that run go on as if nothing had happened.
+   * Removes all topics, records, groups, producers, quotas, changed settings, ACLs, keys, schemas, buckets
+   * and faults. It then recreates the topics, buckets and users from the `createBroker` options, and
+   * everything that `apply` declares. The port and existing connections stay open. With `keepClients`,
+   * running consumers and producers continue undisturbed.
    *
    * @example
    * ```ts
@@ -108,7 +110,7 @@ export interface EmbeddedBroker extends Contents {
    * ```
    */
   reset(options?: ResetOptions): Promise<void>
-  /** Returns all metrics in the text format of Prometheus. */
+  /** Returns all metrics in the Prometheus text format. */
   metrics(): Promise<string>
   /** Closes all connections, syncs the data, and stops everything that the broker started. */
   close(): Promise<void>
@@ -252,11 +254,11 @@ export class LiveBroker extends LiveContents implements EmbeddedBroker {
 
   /** Node cannot bind an address synchronously, so this getter cannot open the port. */
   get httpUrl(): string {
-    return this.http ?? notServed('the port for health and metrics', 'console', '--console')
+    return this.http ?? notServed('the health and metrics port', 'console', '--console')
   }
 
   get kvUrl(): string {
-    return this.urls.kv ?? notServed("etcd's API", 'kv', '--kv')
+    return this.urls.kv ?? notServed('the etcd API', 'kv', '--kv')
   }
 
   get schemaRegistryUrl(): string {
@@ -284,7 +286,7 @@ export class LiveBroker extends LiveContents implements EmbeddedBroker {
   get consoleUrl(): string {
     if (this.http && !this.#consoleUrl)
       throw new Error(
-        'the console is not served: it is switched off by the option console or by loggerhead.console.enable',
+        'the console is not enabled: it was disabled by the console option or by loggerhead.console.enable',
       )
     return this.#consoleUrl ?? notServed('the console', 'console', '--console')
   }
@@ -309,6 +311,7 @@ export class LiveBroker extends LiveContents implements EmbeddedBroker {
 
 function notServed(title: string, option: keyof BrokerOptions, flag: string): never {
   throw new Error(
-    `${title} is not served: start the broker with the option \`${option}: true\`, or with \`loggerhead run ${flag}\``,
+    `${title} is not enabled: start the broker with the option \`${option}: true\`, or with \`loggerhead ` +
+      `run ${flag}\``,
   )
 }

@@ -138,7 +138,7 @@ describe('a cluster', () => {
     const cluster = await start({ topics: ['orders'] })
     await cluster.produce('orders', [{ value: 'kept' }])
     await Promise.all([1, 2, 3].map(id => cluster.kill(id)))
-    expect(() => cluster.topics()).toThrow('no broker of the cluster runs')
+    expect(() => cluster.topics()).toThrow('no broker in the cluster is running')
     await expect(cluster.start(1)).rejects.toThrow('1 of 3 brokers cannot elect a leader')
     await cluster.start(1, 3)
     expect(await valuesOf(cluster, 'orders')).toEqual(['kept'])
@@ -205,10 +205,10 @@ describe('a cluster', () => {
 
   test('does not replace a listener with a login by one without', async () => {
     await expect(createCluster({ config: { listeners: 'SASL_PLAINTEXT://:9092' } })).rejects.toThrow(
-      'specifies SASL_PLAINTEXT, but a cluster chooses its listeners itself',
+      'specifies SASL_PLAINTEXT, but a cluster configures its own listeners',
     )
     const config = { listeners: 'SSL://:9092,SASL_SSL://:9093' }
-    await expect(createCluster({ tls: true, config })).rejects.toThrow('chooses its listeners itself')
+    await expect(createCluster({ tls: true, config })).rejects.toThrow('configures its own listeners')
   })
 
   test('refuses what it does not know', async () => {
@@ -225,7 +225,7 @@ describe('a cluster', () => {
     const cluster = await start({ nodes: 2 })
     await expect(cluster.kill(3)).rejects.toThrow('there is no node 3, only 1, 2')
     await cluster.kill(2)
-    expect(() => cluster.node(2)).toThrow('node 2 does not run: start it with cluster.start(2)')
+    expect(() => cluster.node(2)).toThrow('node 2 is not running: start it with cluster.start(2)')
   })
 })
 

@@ -34,28 +34,28 @@ import { nodeLogger } from './node-logger.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
 
-/** A cluster inside this process. Create it with `createCluster`. Its brokers have the ids 1, 2, 3 … */
+/** A running cluster and its test helpers. `createCluster` returns it. Broker IDs start at 1. */
 export interface EmbeddedCluster extends Contents {
-  /** The address of each broker that runs as `host:port`, for a client's list of brokers. */
+  /** The `host:port` address of each running broker. Use them as a client's bootstrap addresses. */
   readonly brokers: string[]
   /**
-   * The URL for clients of etcd. It belongs to a load balancer, so it outlives each broker.
-   * `cluster.node(2).kvUrl` is that of one broker. Throws without the option `kv`.
+   * The URL for etcd clients. It points to a load balancer, so it keeps working when a broker stops. For a
+   * single broker, use `cluster.node(2).kvUrl`. Throws unless the `kv` option is set.
    */
   readonly kvUrl: string
-  /** The URL of the schema registry, on a load balancer. Throws without the option `schemaRegistry`. */
+  /** The load-balanced URL of the schema registry. Throws unless the `schemaRegistry` option is set. */
   readonly schemaRegistryUrl: string
-  /** The URL of the event bus, on a load balancer. Throws without the option `events`. */
+  /** The load-balanced URL of the event bus. Throws unless the `events` option is set. */
   readonly eventsUrl: string
-  /** The options for a client of S3, with a load balancer. Throws without the option `buckets` or `s3`. */
+  /** Options for an S3 client, with a load-balanced URL. Throws unless `buckets` or `s3` is set. */
   readonly s3: S3Options
-  /** The URL for clients of NBD, on a load balancer. Throws without the option `volumes`. */
+  /** The load-balanced URL for NBD clients. Throws unless the `volumes` option is set. */
   readonly volumesUrl: string
-  /** The URL for clients of NFS, on a load balancer. Throws without the option `files`. */
+  /** The load-balanced URL for NFS clients. Throws unless the `files` option is set. */
   readonly filesUrl: string
   /**
-   * The URL of the console on the first broker that runs. Each broker shows the whole cluster:
-   * `cluster.node(2).consoleUrl`. Throws without the option `console`.
+   * The console URL of the first running broker. Any broker's console, such as `cluster.node(2).consoleUrl`,
+   * shows the whole cluster. Throws unless the `console` option is set.
    *
    * @example
    * ```ts
@@ -63,17 +63,17 @@ export interface EmbeddedCluster extends Contents {
    * ```
    */
   readonly consoleUrl: string
-  /** Environment variables for other processes, as in `broker.env`, with the addresses above. */
+  /** Environment variables for other processes, like `broker.env` but with the cluster's addresses. */
   readonly env: Readonly<Record<string, string>>
-  /** The certificate that clients must trust, in the PEM format. Undefined without TLS, and with ACME. */
+  /** The CA certificate that clients must trust, in PEM format. Undefined without TLS, or with ACME. */
   readonly authority: string | undefined
-  /** Returns a broker, for example to inject faults. Throws if it does not run. */
+  /** Returns one broker, for example to inject faults into it. Throws if it is not running. */
   node(id: number): EmbeddedBroker
-  /** Returns the id of the broker that leads a partition, or undefined if it has no leader at the moment. */
+  /** Returns the ID of a partition's leader, or undefined if it currently has none. */
   leaderOf(topic: string, partition: number): number | undefined
 
   /**
-   * Ends a broker as `kill -9` does: it says goodbye to nobody. What it has written stays.
+   * Kills a broker without a graceful shutdown, like `kill -9`. The data that it has written is kept.
    *
    * @example
    * ```ts
@@ -83,17 +83,17 @@ export interface EmbeddedCluster extends Contents {
    * ```
    */
   kill(id: number): Promise<void>
-  /** Stops a broker as SIGTERM does: another one takes over what it leads before it ends. */
+  /** Stops a broker gracefully, like SIGTERM. It transfers its leaderships to other brokers first. */
   stop(id: number): Promise<void>
   /**
-   * Starts brokers again, with their data and on their ports. Without ids, starts all that do not run.
-   * Resolves when they have caught up with the others. A broker that is cut off joins them after `heal`.
-   * Throws if only a minority of the brokers would run then, or if a broker is not ready after a minute.
+   * Restarts brokers with their existing data and ports. Without IDs, starts all that are not running.
+   * Resolves once they have caught up. A broker that is cut off rejoins after `heal`. Throws if the running
+   * brokers would still not form a majority, or if a broker is not ready within a minute.
    */
   start(...ids: number[]): Promise<void>
   /**
-   * Cuts a broker off from the others, but not from clients. With `oneWay`, it still hears the others, but
-   * they do not hear it.
+   * Simulates a network partition between a broker and the other brokers. Clients can still reach it. With
+   * `oneWay`, it still receives the others' messages, but they do not receive its own.
    *
    * @example
    * ```ts
@@ -103,13 +103,13 @@ export interface EmbeddedCluster extends Contents {
    * ```
    */
   cut(id: number, options?: { oneWay?: boolean }): void
-  /** Repairs all connections between the brokers. */
+  /** Restores all connections between the brokers. */
   heal(): void
 
   /**
-   * Returns the cluster to the state in which `createCluster` resolved: repairs the connections, starts all
-   * brokers, removes all data and faults, and creates the topics in the options again. With `keepClients`,
-   * consumers and producers that run go on.
+   * Returns the cluster to its initial state: restores connections, starts all brokers, removes all data and
+   * faults, and recreates the topics from the options. With `keepClients`, running consumers and producers
+   * continue undisturbed.
    */
   reset(options?: ResetOptions): Promise<void>
   /** Closes all brokers. */
@@ -260,7 +260,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   node(id: number): EmbeddedBroker {
     const { embedded } = this.#require(id)
     if (embedded) return embedded
-    throw new Error(`node ${id} does not run: start it with cluster.start(${id})`)
+    throw new Error(`node ${id} is not running: start it with cluster.start(${id})`)
   }
 
   leaderOf(topic: string, partition: number): number | undefined {

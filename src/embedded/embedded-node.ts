@@ -98,7 +98,7 @@ export class EmbeddedNode {
   get controlled(): ControlledBroker {
     const begin = (work: Promise<void>) =>
       void work.catch(error =>
-        this.#options.logger.warn({ event: 'node-message' }, `an action of the console has failed: ${error}`),
+        this.#options.logger.warn({ event: 'node-message' }, `a console action failed: ${error}`),
       )
     return {
       nodeId: this.id,

@@ -32,7 +32,7 @@ describe.each([
     const { broker, client, join } = await start()
     await fetchOnce(client, 'orders', 0)
     const ann = await join('ann')
-    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('ann has not begun to fetch orders-0')
+    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('ann has not started fetching orders-0')
     await fetchOnce(client, 'orders', 0)
     await ann.heartbeat()
     expect(await broker.waitForGroup('billing', NOW)).toMatchObject({ members: [{ isReading: true }] })

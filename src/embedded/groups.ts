@@ -16,18 +16,18 @@ import {
 } from './share-groups.ts'
 import { awaitMarkers, countUnread } from './visible-records.ts'
 
-/** A group at the time of the call. */
+/** A snapshot of a group. */
 export interface GroupView {
   readonly id: string
-  /** `share` for a queue, `consumer` or `streams` if the members have this `group.protocol`, or `classic`. */
+  /** `share` for a queue, `consumer` or `streams` if members use that `group.protocol`, else `classic`. */
   readonly type: 'classic' | 'consumer' | 'share' | 'streams'
   /**
-   * Kafka's name for the state: `Empty`, `Stable`, or one of a rebalance. These are `PreparingRebalance` and
-   * `CompletingRebalance` in a classic group, and `Assigning` and `Reconciling` in the others. A streams
-   * group is `NotReady` while topics are missing.
+   * Kafka's name for the state: `Empty`, `Stable`, or a rebalancing state. The rebalancing states are
+   * `PreparingRebalance` and `CompletingRebalance` in a classic group, and `Assigning` and `Reconciling` in
+   * the others. A streams group is `NotReady` while topics are missing.
    */
   readonly state: string
-  /** The protocol type, which is `consumer` for groups of consumers, and otherwise `share` or `streams`. */
+  /** The protocol type: `consumer` for consumer groups, otherwise `share` or `streams`. */
   readonly protocolType: string
   /** The name of the assignor. Empty while a classic group is not stable. */
   readonly assignor: string
@@ -35,13 +35,13 @@ export interface GroupView {
   /** The committed offsets, sorted by topic and partition. A share group has `partitions` instead. */
   readonly offsets: readonly GroupOffset[]
   /**
-   * The partitions without a committed offset, of the topics in which the group has an offset or an
-   * assignment. All their records are lag.
+   * The partitions without a committed offset, in topics where the group has an offset or an assignment. All
+   * of their records count as lag.
    */
   readonly uncommitted: readonly Pick<GroupOffset, 'topic' | 'partition' | 'lag'>[]
-  /** In a share group, the partitions that it reads, sorted by topic and partition. */
+  /** For a share group, the partitions that it reads, sorted by topic and partition. */
   readonly partitions?: readonly SharePartitionView[]
-  /** The sum of the lags in `offsets`, `uncommitted` and `partitions`. */
+  /** The total lag in `offsets`, `uncommitted` and `partitions`, in records. */
   readonly lag: number
 }
 
@@ -53,16 +53,17 @@ export interface GroupMemberView {
   /** The `group.instance.id` of a static member. */
   readonly instanceId: string | undefined
   /**
-   * The assigned partitions; in a streams group, those that the active tasks read. Empty in a classic group
-   * whose protocol type is not `consumer`, because only its clients can decode the assignment.
+   * The assigned partitions. In a streams group, these are the partitions that the active tasks read. Empty
+   * in a classic group whose protocol type is not `consumer`, because only its clients can decode the
+   * assignment.
    */
   readonly assignment: readonly { readonly topic: string; readonly partition: number }[]
-  /** In a streams group, the member's tasks. They are named as in Kafka Streams, such as `0_3`. */
+  /** In a streams group, the member's tasks, named as in Kafka Streams, such as `0_3`. */
   readonly tasks?: { readonly active: readonly string[]; readonly standby: readonly string[] }
   /**
-   * Whether the member knows where it reads: each of its partitions has a committed offset, or has been
-   * fetched with its client id since the last rebalance. An offset outside of the log does not count. In a
-   * share group, each of its partitions has a start offset.
+   * Whether the member has a position in each of its partitions: either a committed offset, or a fetch with
+   * its client ID since the last rebalance. An offset outside the log does not count. In a share group, each
+   * of its partitions must have a start offset.
    */
   readonly isReading: boolean
 }
@@ -74,7 +75,7 @@ export interface GroupOffset {
   /** The offset of the next record to read. */
   readonly offset: number
   readonly metadata: string
-  /** The number of records from `offset` on that a consumer with `read_committed` can read now. */
+  /** The number of records at or after `offset` that a `read_committed` consumer can currently read. */
   readonly lag: number
 }
 

@@ -109,7 +109,8 @@ export class LiveNodes {
     return this.retrying(() => {
       const node = this.controllerNode
       if (node) return node.whileRunning(run(node.context))
-      if (this.isCluster) throw new KafkaError('NOT_CONTROLLER', 'too few brokers run to elect a controller')
+      if (this.isCluster)
+        throw new KafkaError('NOT_CONTROLLER', 'too few brokers are running to elect a controller')
       return run(this.newest)
     })
   }
@@ -189,7 +190,7 @@ export class LiveNodes {
   get newestNode(): LiveNode {
     const replayed = ({ context }: LiveNode) => context.cluster.metadataLog.replayedEnd
     const [first, ...others] = this.#running()
-    if (!first) throw new Error('no broker of the cluster runs: start them with cluster.start()')
+    if (!first) throw new Error('no broker in the cluster is running: start them with cluster.start()')
     return others.reduce((newest, node) => (replayed(node) > replayed(newest) ? node : newest), first)
   }
 

@@ -14,30 +14,30 @@ import { findSchemaTag } from '../schemas/wire-format.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { awaitMarkers, ISOLATIONS, type ReadIsolation, visibleRecords } from './visible-records.ts'
 
-/** The place of a record in its topic. */
+/** The position of a record in its topic. */
 export interface RecordMetadata {
   readonly partition: number
   readonly offset: number
 }
 
-/** A record that was read. Keys, headers and values have the requested type. */
+/** A record read from a topic. Its key, headers and value are decoded as the `as` option specifies. */
 export interface TopicRecord<Value = string | null, Text = string, Key = Text> extends RecordMetadata {
   readonly key: Key | null
   readonly value: Value
-  /** The header values by name. If several headers have the same name, their values are in a list. */
+  /** The header values by name. Repeated headers have an array of values. */
   readonly headers: Readonly<Record<string, Text | null | readonly (Text | null)[]>>
   readonly timestamp: number
 }
 
-/** The records to return. */
+/** Selects the records to read. */
 export interface ReadOptions {
-  /** The only partition to read. By default, all partitions are read. */
+  /** Reads only this partition. By default, all partitions are read. */
   partition?: number
   /** The first offset to read in each partition. */
   from?: number
   /**
-   * With `read_committed`, the default, the records of aborted transactions are left out, and a partition
-   * ends where its first open transaction begins. With `read_uncommitted`, all records are returned.
+   * With `read_committed` (the default), records of aborted transactions are skipped, and each partition is
+   * read only up to its first open transaction. With `read_uncommitted`, all records are returned.
    */
   isolation?: 'read_committed' | 'read_uncommitted'
 }

@@ -25,7 +25,8 @@ export function asSchema(nodes: LiveNodes, topic: string): ReadDecoder {
       const explain = (error: unknown) => {
         if (!(error instanceof SchemaError)) throw error
         const advice = error.message.endsWith('is not registered')
-          ? 'a client may remember it from before a reset, so create the client in each test, or reset with keepClients'
+          ? 'a client may have cached it before a reset, so create the client in each test, or reset with ' +
+            'keepClients'
           : "read it without as: 'schema', or skip it with partition and from"
         throw new SyntaxError(
           `the value in partition ${partition} at offset ${offset} ${error.message}: ${advice}`,

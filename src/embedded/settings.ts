@@ -33,8 +33,8 @@ type Written<T> = T extends null
 type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
 
 /**
- * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`. A size
- * or a duration may have a unit: `'4GiB'`, `'7d'`.
+ * Broker settings, using Kafka's names. Any value can also be a string, as in `server.properties`. Sizes and
+ * durations can have a unit, such as `'4GiB'` or `'7d'`.
  *
  * @example
  * ```ts
@@ -45,7 +45,7 @@ type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
  */
 export type BrokerSettings = { readonly [N in keyof AllSettings]?: WrittenFor<AllSettings[N]> | undefined }
 
-/** Settings of one topic, by Kafka's names, such as `{ 'retention.ms': '7d' }`. */
+/** Topic settings, using Kafka's names, such as `{ 'retention.ms': '7d' }`. */
 export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined } & {
   readonly [N in keyof typeof schemaSettings]?: WrittenFor<(typeof schemaSettings)[N]> | undefined
 }

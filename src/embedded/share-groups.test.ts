@@ -55,7 +55,7 @@ test('a share group is ready when its partitions have start offsets', async () =
   const { broker, ann, view } = await start()
   await broker.produce('mails', jobs(2))
   expect(await view()).toMatchObject({ startOffset: undefined, lag: 2 })
-  await expect(broker.waitForGroup('mailer', NOW)).rejects.toThrow('ann has not begun to fetch mails-0')
+  await expect(broker.waitForGroup('mailer', NOW)).rejects.toThrow('ann has not started fetching mails-0')
   await ann.fetch(1)
   expect(await broker.waitForGroup('mailer', NOW)).toMatchObject({
     type: 'share',
@@ -73,7 +73,7 @@ test('the lag of a share group has its locked, waiting and new records, even wit
   await ann.fetch(6)
   await ann.acknowledge({ 0: 'accept', 1: 'release', 3: 'reject', 4: 'accept' })
   expect(await view()).toMatchObject({ startOffset: 1, lag: 4, locked: 2, waiting: 1 })
-  const text = 'a lag of 4 in mails-0 (2 locked, 1 in their back-off)'
+  const text = 'a lag of 4 in mails-0 (2 locked, 1 in back-off)'
   await expect(broker.waitForNoLag('mailer', NOW)).rejects.toThrow(text)
   await broker.expireMember('mailer', 'ann')
   await expect(ann.heartbeat()).rejects.toMatchObject({ error: 'UNKNOWN_MEMBER_ID' })

@@ -15,17 +15,17 @@ import { SHARE_STATE_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { awaitMarkers, countUnread, type ReadIsolation } from './visible-records.ts'
 
-/** A partition, as one share group sees it. */
+/** The state of one partition in a share group. */
 export interface SharePartitionView {
   readonly topic: string
   readonly partition: number
-  /** The offset below which all records are finished. Undefined until a member has fetched from it. */
+  /** All records below this offset are finished. Undefined until a member has fetched from the partition. */
   readonly startOffset: number | undefined
-  /** The number of records that are not finished, with those that are locked or waiting. */
+  /** The number of unfinished records, including locked and waiting ones. */
   readonly lag: number
-  /** The number of records that members hold now. */
+  /** The number of records currently locked by members. */
   readonly locked: number
-  /** The number of records that have failed, and wait for the end of their back-off. */
+  /** The number of failed records that are waiting for their back-off to expire. */
   readonly waiting: number
 }
 

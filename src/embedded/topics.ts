@@ -8,18 +8,18 @@ import { toPlainNumber } from '../protocol/setting-units.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
 
-/** A topic at the time of the call. */
+/** A snapshot of a topic. */
 export interface TopicView {
   readonly name: string
   readonly id: string
-  /** Whether the topic is internal: the broker itself writes it, as it does with `__consumer_offsets`. */
+  /** Whether the broker itself writes the topic, as it does `__consumer_offsets`. */
   readonly isInternal: boolean
-  /** The settings that were changed for this topic. */
+  /** The settings overridden for this topic. */
   readonly config: Readonly<Record<string, string>>
   readonly partitions: readonly PartitionView[]
 }
 
-/** A partition at the time of the call. */
+/** A snapshot of a partition. */
 export interface PartitionView {
   readonly partition: number
   /** The offset of the first record. */
@@ -27,13 +27,13 @@ export interface PartitionView {
   /** The high watermark: the offset after the last record that consumers can read. */
   readonly endOffset: number
   readonly leaderEpoch: number
-  /** The size in bytes of all batches, as they are stored. */
+  /** The total size of the stored batches, in bytes. */
   readonly bytes: number
 }
 
-/** The options of `createTopic`. */
+/** Options for `createTopic`. */
 export interface NewTopicOptions {
-  /** The number of partitions. The default is the broker's setting `num.partitions`. */
+  /** The number of partitions. The default is the broker's `num.partitions`. */
   partitions?: number
   config?: TopicSettings
 }

@@ -54,5 +54,5 @@ test.each([
 })
 
 test.each([{}, { app: '' }, { app: undefined }, 'app:secret'])('%j is refused as users', async users => {
-  await expect(createBroker({ users: users as never })).rejects.toThrow('must have a password for each name')
+  await expect(createBroker({ users: users as never })).rejects.toThrow('must map each name to a password')
 })

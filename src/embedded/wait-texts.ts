@@ -16,7 +16,7 @@ export function describeMissing(noun: 'topic' | 'group', name: string, others: r
 
 /** Shows the newest records. `hidden` is the number of further ones, which the wait did not count. */
 export function describeRecords(records: readonly TopicRecord<unknown, unknown>[], hidden: number): string {
-  const reasons = 'in open or aborted transactions, or outside of `partition` and `from`'
+  const reasons = 'in open or aborted transactions, or excluded by `partition` and `from`'
   const more = hidden > 0 ? `, and ${hidden} more ${reasons}` : ''
   const newest = records.toSorted((a, b) => a.timestamp - b.timestamp).slice(-ITEMS_MAX)
   const lines = newest.map(

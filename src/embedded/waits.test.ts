@@ -130,7 +130,7 @@ describe('a wait for a group', () => {
     await joinGroup(client, 'billing')
     await fetchOnce(client, 'orders', 0)
     await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow(
-      /has not begun to fetch orders-0, orders-1$/,
+      /has not started fetching orders-0, orders-1$/,
     )
     await fetchBoth(client)
     expect(await broker.waitForGroup('billing', { members: 1 })).toMatchObject({
@@ -146,7 +146,7 @@ describe('a wait for a group', () => {
     await commit(client, 'billing', offset)
     await joinGroup(client, 'billing')
     await fetchBoth(client, [offset, 0])
-    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not begun to fetch')
+    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not started fetching')
     await fetchBoth(client)
     await broker.waitForGroup('billing', NOW)
   })
@@ -164,7 +164,7 @@ describe('a wait for a group', () => {
     const { broker, client } = await startLiveBroker(withOrders)
     await fetchBoth(client)
     await joinGroup(client, 'billing')
-    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not begun to fetch')
+    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not started fetching')
   })
 })
 

@@ -13,29 +13,29 @@ import type { AnyRecord, ReadEncoding, ReadOptions, TopicRecord } from './record
 import type { TopicView } from './topics.ts'
 import { countText, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
 
-/** The options of all waits. */
+/** Options for all `waitFor` methods. */
 export interface WaitOptions {
   /**
-   * The time in milliseconds after which the wait throws a `TimeoutError`. The default is 4,000, because
-   * vitest and jest end a test after five seconds.
+   * How long to wait before throwing a `TimeoutError`, in milliseconds. The default is 4,000, because Vitest
+   * and Jest time out a test after five seconds.
    */
   timeoutMs?: number
 }
 
-/** The options of `waitForGroup`. */
+/** Options for `waitForGroup`. */
 export interface GroupWaitOptions extends WaitOptions {
-  /** The number of members that the group must have. By default, one or more will do. */
+  /** The exact number of members to wait for. By default, one or more. */
   members?: number
 }
 
-/** The records to wait for, as in `records`, and how long. */
+/** Options for `waitForRecords` and `waitForRecord`: those of `records`, plus a timeout. */
 export interface RecordWaitOptions extends ReadOptions, WaitOptions {}
 
-/** Waits until clients have done something. Each method throws a `TimeoutError` that says what is missing. */
+/** Helpers that wait for clients. On timeout, each throws a `TimeoutError` that explains what is missing. */
 export interface Waits {
   /**
-   * Waits until a topic has at least `count` records, and returns all that it has. The topic need not exist
-   * yet.
+   * Waits until a topic contains at least `count` records, and returns all of its records. The topic does not
+   * have to exist yet.
    *
    * @example
    * ```ts
@@ -64,8 +64,8 @@ export interface Waits {
   ): Promise<TopicRecord<Value, string, Key>[]>
 
   /**
-   * Waits until a topic has a record for which `matches` returns true, and returns this record. Records that
-   * were written before the call count too.
+   * Waits until a topic contains a record for which `matches` returns true, and returns that record. Records
+   * written before the call also count.
    *
    * @example
    * ```ts
@@ -94,8 +94,8 @@ export interface Waits {
   ): Promise<TopicRecord<Value, string, Key>>
 
   /**
-   * Waits until a group is stable, and each member knows where it begins to read. The group then gets every
-   * record that is written afterwards, even if it begins at the end of its topics.
+   * Waits until a group is stable and every member has its starting position. The group is then guaranteed to
+   * receive every record written afterwards, even if it starts from the latest offset.
    *
    * @example
    * ```ts
@@ -106,8 +106,8 @@ export interface Waits {
   waitForGroup(id: string, options?: GroupWaitOptions): Promise<GroupView>
 
   /**
-   * Waits until a group has committed all records of the topics that it reads. A share group must have
-   * finished them: each one is accepted, or archived after its dead letter.
+   * Waits until a group has committed all records in the topics that it reads. In a share group, every record
+   * must be finished: either accepted, or archived after its dead letter was written.
    *
    * @example
    * ```ts
@@ -202,7 +202,7 @@ async function until<T>(
   look: () => Promise<Look<T>>,
 ): Promise<T> {
   if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0))
-    rejectArgument('timeoutMs', timeoutMs, 'a number from 0')
+    rejectArgument('timeoutMs', timeoutMs, 'a non-negative number')
   const deadline = clock.mono() + timeoutMs
   for (let retries = 0; ; retries++) {
     const isLast = clock.mono() >= deadline
@@ -290,9 +290,9 @@ function whyNotReady(group: GroupView, wanted: number | undefined): string | und
   if (state !== 'Stable' || members.length !== (wanted ?? members.length)) return stateOf(group)
   const readsTopics = protocolType === 'consumer' || type === 'streams' || type === 'share'
   if (readsTopics && members.every(({ assignment }) => assignment.length === 0))
-    return 'its members have no partitions: do the topics exist that they have subscribed to?'
+    return 'its members have no partitions: do their subscribed topics exist?'
   const late = members.find(({ isReading }) => !isReading)
-  return late && `its member ${late.id} has not begun to fetch ${namePartitions(late.assignment)}`
+  return late && `its member ${late.id} has not started fetching ${namePartitions(late.assignment)}`
 }
 
 function stateOf({ state, members }: GroupView): string {
@@ -323,7 +323,6 @@ function whyLagging(group: GroupView): string | undefined {
   const unread = uncommitted.filter(one => one.lag > 0)
   const never = unread.length > 0 ? `, and has never committed for ${namePartitions(unread)}` : ''
   const sumOf = (field: 'locked' | 'waiting') => partitions.reduce((sum, one) => sum + one[field], 0)
-  const held =
-    partitions.length > 0 ? ` (${sumOf('locked')} locked, ${sumOf('waiting')} in their back-off)` : ''
+  const held = partitions.length > 0 ? ` (${sumOf('locked')} locked, ${sumOf('waiting')} in back-off)` : ''
   return `it has a lag of ${lag} in ${namePartitions(lagging)}${held}${never}; ${stateOf(group)}`
 }

@@ -134,11 +134,11 @@ const errors = {
   LEADER_MISSING: [KvStatus.UNKNOWN, '"leader" field must be provided'],
 } as const satisfies Record<string, readonly [code: number, text: string]>
 
-/** The names of the errors of the key-value store, such as `LEASE_NOT_FOUND`. */
+/** The names of the key-value store's errors, such as `LEASE_NOT_FOUND`. */
 export type KvErrorName = keyof typeof errors
 
 /**
- * An error of the key-value store, with the status code and the text that etcd has for it.
+ * An error from the key-value store, with the same status code and message as in etcd.
  *
  * @example
  * ```ts
@@ -155,7 +155,7 @@ export type KvErrorName = keyof typeof errors
 export class KvError extends Error {
   override name = 'KvError'
   readonly error: KvErrorName
-  /** Status code of gRPC. */
+  /** The gRPC status code. */
   readonly code: number
   readonly detail: string | undefined
 

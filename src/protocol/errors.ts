@@ -147,7 +147,7 @@ export const ErrorCode = {
   CONTROLLER_ID_NOT_REGISTERED: 136,
 } as const
 
-/** Kafka's names of its error codes, such as `NOT_LEADER_OR_FOLLOWER`. */
+/** The names of Kafka's error codes, such as `NOT_LEADER_OR_FOLLOWER`. */
 export type ErrorName = keyof typeof ErrorCode
 
 /** Errors after which clients automatically repeat the request. */
@@ -216,11 +216,11 @@ export function truncateName(name: string): string {
 }
 
 /**
- * An error that clients receive as an error code. They also receive the message, if the response has a field
- * for it.
+ * An error with a Kafka error code. Clients receive the code, and also the message if the response has a
+ * field for it.
  *
- * These errors have no stack trace. One request can cause tens of thousands of them, and creating the stack
- * traces would take as long as all other work for the request.
+ * These errors have no stack trace. One request can cause tens of thousands of them, and capturing the traces
+ * would take as long as the rest of the request.
  *
  * @example
  * ```ts

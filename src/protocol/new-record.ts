@@ -9,15 +9,15 @@ import type { HeaderInput } from './record-writer.ts'
 
 /** A record to append. */
 export interface NewRecord {
-  /** The key. Records without a key go to all partitions in turn. */
+  /** The key. Records without a key are distributed across the partitions round-robin. */
   key?: Bytes | null
   /**
-   * The value. Text and bytes are stored as they are, and null is a tombstone. Objects, arrays, numbers and
-   * booleans are stored as JSON.
+   * The value. Strings and bytes are stored as they are, and null is a tombstone. Objects, arrays, numbers
+   * and booleans are stored as JSON.
    */
   value?: Bytes | object | number | boolean | null
   headers?: Readonly<Record<string, Bytes | readonly Bytes[]>>
-  /** The timestamp in milliseconds since 1970. The default is the current time. */
+  /** The timestamp, in milliseconds since the Unix epoch. The default is the current time. */
   timestamp?: number | undefined
   /** The partition to append to. By default, the key determines the partition, as in Kafka's clients. */
   partition?: number | undefined

@@ -51,7 +51,7 @@ const urlOf = ({ http }: ServedBroker) => `http://127.0.0.1:${http[0]!.port}`
 
 test('an embedded broker serves HTTP only on request', async () => {
   const { broker } = await startLiveBroker()
-  expect(() => broker.httpUrl).toThrow('is not served')
+  expect(() => broker.httpUrl).toThrow('is not enabled')
 })
 
 test('serves liveness, readiness and metrics over HTTP', async () => {

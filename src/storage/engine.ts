@@ -136,30 +136,34 @@ export interface EngineSnapshot {
   release(): void
 }
 
-/** Statistics of an engine. Counters start at 0 when the engine is opened. */
+/** Storage engine statistics. Counters start at 0 when the engine is opened. */
 export interface EngineStats {
   openSnapshots: number
   /** Total bytes of the keys and values in all written batches. */
   writtenBytes: number
   /**
-   * Number of bytes written to files, which are the log and the files with tables or pages. Data that was
-   * written more than once counts each time. Divided by `writtenBytes`, this is the write amplification.
+   * Bytes written to the log and to table or page files, including rewrites. Divide by `writtenBytes` to get
+   * the write amplification.
    */
   diskWrittenBytes: number
-  /** Number of calls of `get`, plus the number of entries that scans have returned. */
+  /** The number of `get` calls, plus the number of entries returned by scans. */
   reads: number
-  /** Number of reads from files. Divided by `reads`, this is the read amplification. */
+  /** The number of file reads. Divide by `reads` to get the read amplification. */
   diskReads: number
-  /** Current size of all files. Divided by the size of all entries, this is the space amplification. */
+  /**
+   * The size of all files, in bytes. Divide by the size of all entries to get the space amplification.
+   */
   diskBytes: number
-  /** Bytes of memory that caches, pools and tables currently take. */
+  /** Bytes of memory currently used by caches, pools and tables. */
   memoryBytes: number
-  /** Number of times that a block or page was needed and already in memory. */
+  /** The number of block or page lookups served from memory. */
   cacheHits: number
-  /** Number of times that a block or page was needed and had to be read from disk. */
+  /** The number of block or page lookups that had to read from disk. */
   cacheMisses: number
   cacheEvictions: number
-  /** Number of changed pages written to disk; 0 for an engine without pages, such as the LSM tree. */
+  /**
+   * The number of dirty pages written to disk. Always 0 for an engine without pages, such as the LSM tree.
+   */
   writeBacks: number
 }
 

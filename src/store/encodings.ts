@@ -14,7 +14,7 @@ import { rejectArgument } from '../base/arguments.ts'
 import { escapeZeros, unescapeZeros } from '../storage/engine/key-escapes.ts'
 
 /**
- * Translates values of one type to bytes and back.
+ * Converts values of one type to and from bytes.
  *
  * @example
  * ```ts
@@ -29,26 +29,26 @@ import { escapeZeros, unescapeZeros } from '../storage/engine/key-escapes.ts'
  */
 export interface Encoding<T> {
   encode(value: T): Uint8Array
-  /** The buffer belongs to the caller of `decode`, so the result may refer to it. */
+  /** The buffer is not reused, so the result can keep a reference to it. */
   decode(bytes: Buffer): T
-  /** Number of bytes that every encoded value has. Undefined if the number varies. */
+  /** The length of every encoded value in bytes, or undefined if it varies. */
   readonly byteLength?: number
-  /** Returns the bytes with which all keys with this prefix begin. By default, `encode` returns them. */
+  /** Returns the bytes that all keys with this prefix start with. The default is `encode`. */
   encodePrefix?(prefix: PrefixOf<T>): Uint8Array
 }
 
-/** The prefixes of a key: for a tuple, its first parts, and for any other type, a value of the same type. */
+/** The type of a key prefix: the leading parts of a tuple, or otherwise a value of the key's own type. */
 export type PrefixOf<K> = K extends readonly unknown[] ? FirstParts<K> : K
 
 type FirstParts<K extends readonly unknown[]> = K extends readonly [infer First, ...infer Rest]
   ? readonly [] | readonly [First, ...FirstParts<Rest>]
   : readonly []
 
-/** Strings as UTF-8. */
+/** Encodes strings as UTF-8. */
 export const text: Encoding<string> = {
   encode(value) {
     if (typeof value !== 'string')
-      rejectArgument('the key or value', value, 'text, or the store needs another encoding')
+      rejectArgument('the key or value', value, 'a string, unless the store uses another encoding')
     // Different strings with unpaired surrogates would get the same bytes.
     if (!value.isWellFormed())
       throw new TypeError('the text has an unpaired surrogate, which UTF-8 cannot encode')
@@ -57,7 +57,7 @@ export const text: Encoding<string> = {
   decode: bytes => bytes.toString(),
 }
 
-/** Bytes as they are. */
+/** Stores buffers unchanged. */
 export const bytes: Encoding<Buffer> = {
   encode(value) {
     if (!ArrayBuffer.isView(value)) rejectArgument('the key or value', value, 'a Buffer')
@@ -67,7 +67,7 @@ export const bytes: Encoding<Buffer> = {
 }
 
 /**
- * Returns an encoding for values that JSON can represent. Not useful for keys, because of their order.
+ * Returns an encoding that stores values as JSON. Avoid it for keys, because JSON does not sort usefully.
  *
  * @example
  * ```ts
@@ -88,7 +88,7 @@ export function json<T = unknown>(): Encoding<T> {
   }
 }
 
-/** Numbers, including fractions and negative ones, which are sorted by size. */
+/** Encodes numbers, including fractions and negative numbers, so that they sort numerically. */
 export const number: Encoding<number> = {
   byteLength: 8,
   encode(value) {
@@ -116,8 +116,8 @@ type ValuesOf<Parts extends readonly Encoding<unknown>[]> = {
 }
 
 /**
- * Returns an encoding for keys with several parts, such as `['orders', 17]`. The prefix of a range can then
- * consist of the first parts.
+ * Returns an encoding for keys with several parts, such as `['orders', 17]`. You can then use the leading
+ * parts as the prefix of a range.
  *
  * @example
  * ```ts
@@ -173,7 +173,9 @@ function delimited({ byteLength }: Encoding<unknown>, part: Uint8Array): Uint8Ar
 /** Throws an error about an encoding that another one must have written. */
 function refuseBytes(encoded: Buffer): never {
   const start = encoded.toString('hex', 0, 32)
-  throw new TypeError(`0x${start} has another encoding: open the store with the encodings of its first start`)
+  throw new TypeError(
+    `0x${start} was written with a different encoding: open the store with its original encodings`,
+  )
 }
 
 export function requireEncoding(name: string, encoding: Partial<Encoding<unknown>>): void {

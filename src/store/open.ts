@@ -35,28 +35,28 @@ export const optionNames = [
   'errorIfExists',
 ] as const satisfies readonly (keyof StoreOptions)[]
 
-/** The options of `openStore`, besides the encodings. */
+/** Options for `openStore`, other than the encodings. */
 export interface StoreOptions {
   /**
-   * The engine of a new store: an LSM tree (`lsm`, the default) or a B+tree (`btree`). A store keeps its
-   * engine. If there is a store with the other engine, opening it fails.
+   * The storage engine for a new store: an LSM tree (`lsm`, the default) or a B+tree (`btree`). A store's
+   * engine cannot be changed, so opening it with the other engine fails.
    */
   engine?: EngineName
   /**
-   * Whether a write is on the disk when its promise resolves, unless the write says otherwise. The default is
-   * true.
+   * Whether writes are synced to disk before their promises resolve. The default is true. Each write can
+   * override this.
    */
   durable?: boolean
-  /** Memory for blocks or pages, in bytes. The default is 32 MiB. */
+  /** The size of the block or page cache, in bytes. The default is 32 MiB. */
   cacheBytes?: number
   /**
-   * Whether the store is only read. Several processes can then open it at the same time, as long as none
-   * writes to it. No file is changed.
+   * Opens the store read-only, without changing any files. Several processes can open a store this way at the
+   * same time, as long as none has it open for writing.
    */
   readOnly?: boolean
-  /** Whether to create the store if there is none. The default is true. */
+  /** Whether to create the store if it does not exist. The default is true. */
   createIfMissing?: boolean
-  /** Whether to fail if there is a store already. */
+  /** Whether to fail if the store already exists. The default is false. */
   errorIfExists?: boolean
 }
 
@@ -88,7 +88,7 @@ export async function openStoreIn<K, V>(
   try {
     const found = await findStore(place, options.engine)
     if (found && options.errorIfExists)
-      throw new StoreError('EXISTS', `the store ${place.folder} exists already`)
+      throw new StoreError('EXISTS', `the store ${place.folder} already exists`)
     if (!found && (readOnly || options.createIfMissing === false))
       throw new StoreError('MISSING', `the store ${place.folder} does not exist`)
     if (!found) await makeDurableDirectory(disk, place.folder)
@@ -103,7 +103,7 @@ export async function openStoreIn<K, V>(
     if (readOnly) {
       const overlay = new OverlayDisk(disk)
       ends.push(() => overlay.close())
-      state.refusal = new StoreError('READ_ONLY', `${place.folder} was opened only for reading`)
+      state.refusal = new StoreError('READ_ONLY', `${place.folder} was opened read-only`)
       const engine = await openEngine(kind, { ...place, disk: overlay }, options, true)
       return new Store({ ...encodings, engine, state, isDurable, end })
     }
@@ -141,7 +141,11 @@ export async function openStoreInMemory<K, V>(
   encodings: { keys: Encoding<K>; values: Encoding<V> },
   { readOnly = false, createIfMissing = true }: StoreOptions = {},
 ): Promise<Store<K, V>> {
-  if (readOnly || !createIfMissing) throw new StoreError('MISSING', 'a store in memory is always new')
+  if (readOnly || !createIfMissing)
+    throw new StoreError(
+      'MISSING',
+      'an in-memory store is always new, so it cannot be opened with readOnly or createIfMissing: false',
+    )
   const { openMemoryEngine } = await import('../storage/engine/memory-engine.ts')
   const state = new StoreState()
   return new Store({
@@ -172,7 +176,8 @@ async function findStore(
   const examples = others.slice(0, 3).join(', ')
   throw new StoreError(
     'OTHER_FILES',
-    `${folder} has no store, but files of ${program} (${examples}); a new store needs an empty folder`,
+    `${folder} is not a store: it contains files from ${program} (${examples}); a new store requires an ` +
+      'empty directory',
   )
 }
 
@@ -187,7 +192,10 @@ function namesIn(disk: Disk, folder: string): Promise<string[]> {
 async function chooseEngine(place: Place, wanted: EngineName | undefined): Promise<EngineName> {
   const found = await findStore(place, wanted)
   if (found && wanted && found !== wanted)
-    throw new StoreError('OTHER_FILES', `${place.folder} has a store with the engine ${found}, not ${wanted}`)
+    throw new StoreError(
+      'OTHER_FILES',
+      `the store in ${place.folder} uses the ${found} engine, not ${wanted}`,
+    )
   return found ?? wanted ?? 'lsm'
 }
 

@@ -3,35 +3,35 @@ import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/
 import { EngineFailedError } from '../storage/engine.ts'
 import { UnknownVersionError } from '../storage/sealed-file.ts'
 
-/** The causes of a `StoreError`. */
+/** The possible causes of a `StoreError`. */
 export type StoreErrorCode =
   /** The store was closed before or during the call. */
   | 'CLOSED'
-  /** Another process or another store in this process has the folder open. */
+  /** Another process, or another store in this process, has the directory open. */
   | 'LOCKED'
-  /** The folder cannot be locked, or somebody has removed its lock and locked it again. */
+  /** The directory cannot be locked, or someone removed the lock and took it over. */
   | 'UNLOCKABLE'
-  /** The folder cannot be read or created. */
+  /** The directory cannot be read or created. */
   | 'NO_ACCESS'
-  /** There is no store in the folder, and none may be created. */
+  /** The store does not exist, and the options do not allow creating it. */
   | 'MISSING'
-  /** There is a store in the folder, although there must not be one. */
+  /** The store already exists, and `errorIfExists` is set. */
   | 'EXISTS'
-  /** The folder has files of another program, or a store with another engine. */
+  /** The directory contains another program's files, or a store with a different engine. */
   | 'OTHER_FILES'
-  /** The store was opened only for reading. */
+  /** The store was opened read-only. */
   | 'READ_ONLY'
-  /** A file is damaged. Nothing in the folder was changed. */
+  /** A file is corrupt. Nothing in the directory was changed. */
   | 'DAMAGED'
-  /** A newer version of Loggerhead has written the files. */
+  /** The files were written by a newer version of Loggerhead. */
   | 'NEWER_VERSION'
-  /** The disk is full. Nothing of the batch was written. Writes succeed again when there is space. */
+  /** The disk is full, and none of the batch was written. Writes succeed again once there is space. */
   | 'DISK_FULL'
-  /** A read, a write or a sync has failed. Writes succeed again when the store was closed and opened. */
+  /** A read, write or sync failed. Close and reopen the store to write again. */
   | 'FAILED'
 
 /**
- * An error of a store. A wrong argument causes a `TypeError` or a `RangeError` instead.
+ * An error from a store. Invalid arguments throw a `TypeError` or `RangeError` instead.
  *
  * @example
  * ```ts
@@ -61,10 +61,13 @@ export function storeErrorOf(error: unknown): unknown {
   if (error instanceof LockedError) return convert('LOCKED', 'close it there first')
   if (error instanceof UnlockableError) return new StoreError('UNLOCKABLE', error.message, { cause: error })
   if (error instanceof CorruptionError)
-    return convert('DAMAGED', '`loggerhead check` lists all damage, and a backup has the lost entries')
-  if (error instanceof UnknownVersionError) return convert('NEWER_VERSION', 'update loggerhead to open it')
+    return convert(
+      'DAMAGED',
+      'run `loggerhead check` to list all corruption, and restore the lost entries from a backup',
+    )
+  if (error instanceof UnknownVersionError) return convert('NEWER_VERSION', 'upgrade loggerhead to open it')
   if (error instanceof EngineFailedError)
-    return convert('FAILED', 'reads still work; open the store again to write')
+    return convert('FAILED', 'reads still work; reopen the store to write again')
   if (hasCode(error, 'ENOSPC')) return convert('DISK_FULL', 'free some space, then write again')
   return error
 }

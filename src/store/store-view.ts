@@ -15,27 +15,27 @@ import {
 import type { Encoding, PrefixOf } from './encodings.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 
-/** The keys to read or to delete. Without any bound, these are all keys. */
+/** A range of keys to read or delete. Without bounds, it covers all keys. */
 export interface Range<K> {
-  /** The smallest key. */
+  /** The lower bound, inclusive. */
   gte?: K
-  /** The range begins after this key. */
+  /** The lower bound, exclusive. */
   gt?: K
-  /** The largest key. */
+  /** The upper bound, inclusive. */
   lte?: K
-  /** The range ends before this key. */
+  /** The upper bound, exclusive. */
   lt?: K
-  /** Only the keys that begin with this text, with these bytes, or with these parts of a tuple. */
+  /** Only keys that start with this string, these bytes or these tuple parts. */
   prefix?: PrefixOf<K>
 }
 
 export const rangeNames = ['gte', 'gt', 'lte', 'lt', 'prefix'] as const
 
-/** The keys to read, their order and their number. */
+/** The range, order and number of results to read. */
 export interface ReadOptions<K> extends Range<K> {
-  /** Whether to begin with the largest key. */
+  /** Whether to read in descending key order. */
   reverse?: boolean
-  /** The largest number of results. */
+  /** The maximum number of results. */
   limit?: number
 }
 
@@ -72,7 +72,7 @@ export class StoreState {
     if (this.isClosed) return new StoreError('CLOSED', 'the store was closed', { cause: error })
     const known = storeErrorOf(error)
     if (known !== error || !isSystemError(error)) return known
-    return new StoreError('FAILED', `${error.message}: look at the disk`, { cause: error })
+    return new StoreError('FAILED', `${error.message}: check the disk`, { cause: error })
   }
 }
 
@@ -95,8 +95,8 @@ export class StoreView<K, V> {
   }
 
   /**
-   * Returns the value of a key, or undefined if there is none. Returns a promise only if the disk must be
-   * read, so `await` the result.
+   * Returns the value of a key, or undefined if it does not exist. Always `await` the result: it is a promise
+   * if the value has to be read from disk.
    */
   get(key: K): V | undefined | Promise<V | undefined> {
     const found = this.#find(key)
@@ -104,19 +104,19 @@ export class StoreView<K, V> {
     return found && this.#values.decode(found)
   }
 
-  /** Returns the values of several keys, in the order of the keys. */
+  /** Returns the values of several keys, in the order given, with undefined for missing keys. */
   async getMany(keys: readonly K[]): Promise<(V | undefined)[]> {
     return Promise.all(keys.map(key => this.get(key)))
   }
 
-  /** Returns whether a key exists. Returns a promise only if the disk must be read. */
+  /** Returns whether a key exists. Always `await` the result: it is a promise if the disk has to be read. */
   has(key: K): boolean | Promise<boolean> {
     const found = this.#find(key)
     return isPromise(found) ? found.then(value => value !== undefined) : found !== undefined
   }
 
   /**
-   * Reads entries in the order of their keys.
+   * Reads entries in key order.
    *
    * @example
    * ```ts
@@ -130,12 +130,12 @@ export class StoreView<K, V> {
     ])
   }
 
-  /** Reads keys in order. Large values are not read from the disk. */
+  /** Reads keys in order, without loading large values from disk. */
   keys(options?: ReadOptions<K>): Results<K> {
     return this.#scan(options, true, ({ key }) => this.#keys.decode(key))
   }
 
-  /** Reads values in the order of their keys. */
+  /** Reads values in key order. */
   values(options?: ReadOptions<K>): Results<V> {
     return this.#scan(options, false, ({ value }) => this.#values.decode(value))
   }
@@ -163,7 +163,7 @@ export class StoreView<K, V> {
 /** The number of results that a loop reads at a time. */
 const CHUNK = 128
 
-/** The results of a read, which can be used once: in a `for await` loop, or with `take`. */
+/** The results of a read. They can be consumed once, with a `for await` loop or with `take`. */
 export class Results<T> implements AsyncIterable<T> {
   readonly #scan: EngineScan
   readonly #decode: (entry: EngineEntry) => T
@@ -183,8 +183,8 @@ export class Results<T> implements AsyncIterable<T> {
   }
 
   /**
-   * Returns the next results: at most `max`, and fewer if they are large. Returns an empty array at the end.
-   * Returns a promise only if the disk must be read. This is faster than a loop over single results.
+   * Returns up to `max` further results, or fewer if they are large, and an empty array at the end. The
+   * result is a promise only if the disk has to be read. This is faster than iterating one result at a time.
    *
    * @example
    * ```ts
@@ -224,7 +224,7 @@ export class Results<T> implements AsyncIterable<T> {
     throw this.#failure.error
   }
 
-  /** Ends the read early. A loop does this itself. */
+  /** Stops the read early. A `for await` loop does this automatically. */
   close(): void {
     this.#state.open.delete(this)
     this.#scan.close()

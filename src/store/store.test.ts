@@ -119,7 +119,10 @@ describe.each(['lsm', 'btree', 'memory'] as const)('a store (%s)', engine => {
       [() => store.clear('a' as never), /clear is "a", but must be an object/],
       [() => store.write([{ type: 'clear', limit: 1 } as never]), /limit is not an option of clear/],
       [() => store.write([{ type: 'del', key: 'a' } as never]), /is "del", but must be put, delete or clear/],
-      [() => store.put('a', { b: 1 } as never), /is an object, but must be text, or the store needs another/],
+      [
+        () => store.put('a', { b: 1 } as never),
+        /is an object, but must be a string, unless the store uses another/,
+      ],
       [() => store.entries({ limit: 1.5 }), /limit is 1.5, but must be a whole number/],
       [() => store.entries({ from: 'a' } as never), /from is not an option of a read/],
     ]

@@ -24,16 +24,16 @@ const SMALLEST_KEY = Buffer.alloc(0)
 /** Comes after all keys. A key that would come after it is refused. */
 const END_OF_KEYS = Buffer.alloc(64, 0xff)
 
-/** The options of one write. */
+/** Options for a single write. */
 export interface WriteOptions {
   /**
-   * Whether the write is on the disk when its promise resolves. If false, a crash of the program loses
-   * nothing, but a power cut can lose the last writes. The default is the option of the store.
+   * Whether the write is synced to disk before its promise resolves. With false, a process crash loses
+   * nothing, but a power loss can lose the most recent writes. The default is the store's `durable` option.
    */
   durable?: boolean
 }
 
-/** An operation of a batch. */
+/** An operation in a batch. */
 export type StoreOperation<K, V> =
   | { type: 'put'; key: K; value: V }
   | { type: 'delete'; key: K }
@@ -59,7 +59,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
     this.#writes = new WriteQueue(parts.engine, parts.state)
   }
 
-  /** Stores a value under a key, and replaces the earlier one. */
+  /** Stores a value under a key, replacing any existing value. */
   put(key: K, value: V, options?: WriteOptions): Promise<void> {
     return this.write([{ type: 'put', key, value }], options)
   }
@@ -69,7 +69,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
     return this.write([{ type: 'delete', key }], options)
   }
 
-  /** Deletes all keys in a range, or all keys. */
+  /** Deletes all keys in a range. Without a range, deletes every key. */
   async clear(range: Range<K> = {}, options?: WriteOptions): Promise<void> {
     requireOptions(range, rangeNames, 'clear') // a misspelt bound would delete everything
     return this.write([{ ...range, type: 'clear' }], options)
@@ -93,7 +93,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
     await this.#writes.write(operations, options.durable ?? isDurable)
   }
 
-  /** Makes all earlier writes durable, also those that were not meant to be. */
+  /** Syncs all earlier writes to disk, including those made with `durable: false`. */
   async sync(): Promise<void> {
     const { engine, state } = this.#parts
     state.requireWritable()
@@ -107,8 +107,8 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   }
 
   /**
-   * Returns a view of all entries as they are now. Later writes do not change it. The store keeps replaced
-   * and deleted entries until the snapshot is closed.
+   * Returns a consistent view of the current entries, unaffected by later writes. The store retains
+   * overwritten and deleted entries until you close the snapshot.
    *
    * @example
    * ```ts
@@ -124,13 +124,13 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
     return new StoreSnapshot(engine.snapshot(), this.#parts, state)
   }
 
-  /** Returns counters, and the sizes on disk and in memory. */
+  /** Returns the engine's counters, and its disk and memory usage. */
   stats(): EngineStats {
     this.#parts.state.requireOpen()
     return this.#parts.engine.stats()
   }
 
-  /** Closes the store. Rejects if the last writes could not be made durable. */
+  /** Closes the store. Rejects if the last writes could not be synced to disk. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -182,7 +182,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   }
 }
 
-/** A view of all entries at the moment when it was created. */
+/** A read-only view of the store at the moment the snapshot was taken. */
 export class StoreSnapshot<K, V> extends StoreView<K, V> implements Disposable {
   readonly #snapshot: EngineSnapshot
   readonly #state: StoreState
@@ -194,7 +194,7 @@ export class StoreSnapshot<K, V> extends StoreView<K, V> implements Disposable {
     state.open.add(this)
   }
 
-  /** Releases the entries that only this snapshot needs. May be called more than once. */
+  /** Releases the entries that only this snapshot was retaining. Safe to call more than once. */
   close(): void {
     if (this.#state.open.delete(this)) this.#snapshot.release()
   }
@@ -211,6 +211,6 @@ export class StoreSnapshot<K, V> extends StoreView<K, V> implements Disposable {
 
 function requirePossible(key: Buffer): Buffer {
   if (key[0] === 0xff && Buffer.compare(key, END_OF_KEYS) >= 0)
-    throw new RangeError(`a key must not begin with ${END_OF_KEYS.length} bytes 0xff`)
+    throw new RangeError(`a key must not start with ${END_OF_KEYS.length} bytes of 0xff`)
   return key
 }

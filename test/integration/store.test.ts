@@ -104,7 +104,7 @@ test('wrong options are refused before anything is created', async () => {
     [[folder, { value: json() }], /value is not an option of openStore.*values/],
     [[folder, { values: json }], /values is a function, but must be an encoding/],
     [[{ values: json() }], /the folder is an object, but must be a path/],
-    [[undefined, { readOnly: true }], /a store in memory is always new/],
+    [[undefined, { readOnly: true }], /an in-memory store is always new/],
   ]
   for (const [args, message] of wrong) await expect(openStore(...(args as [string]))).rejects.toThrow(message)
   await expect(openStore(import.meta.filename)).rejects.toMatchObject({ code: 'NO_ACCESS' })
@@ -114,7 +114,7 @@ test('wrong options are refused before anything is created', async () => {
 test('a folder of another program is refused, and not changed', async () => {
   const folder = await temporaryFolder()
   for (const name of ['CURRENT', 'MANIFEST-000001', 'notes.tmp']) writeFileSync(join(folder, name), name)
-  await expect(openStore(folder)).rejects.toThrow(/files of LevelDB .*needs an empty folder/)
+  await expect(openStore(folder)).rejects.toThrow(/files from LevelDB .*requires an empty directory/)
   expect(readdirSync(folder)).toEqual(['CURRENT', 'MANIFEST-000001', 'notes.tmp'])
 })
 

@@ -145,7 +145,7 @@ test('an author above the quota gets 503 on every broker, and the entry is not s
     const post = (nodeId: number) => cluster.portOf(nodeId, PORT).fetch('POST /entries', 'x'.repeat(1_000))
     expect((await post(1)).status).toBe(204)
     for (const { status, body } of await Promise.all(NODES.map(post))) {
-      const refusal = { error: 'REQUEST_TIMED_OUT', message: 'node:2: no answer to Produce in 10 s' }
+      const refusal = { error: 'REQUEST_TIMED_OUT', message: 'node:2: no response to Produce in 10 s' }
       expect([status, JSON.parse(String(body))]).toEqual([503, refusal])
     }
     const place = { topic: 'guestbook', partition: 0 }

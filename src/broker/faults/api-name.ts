@@ -3,7 +3,7 @@
  * into the package's declarations. `api-name.test.ts` checks that the list is complete.
  */
 
-/** The names of Kafka's APIs. Only APIs that the broker supports can have faults. */
+/** The names of the Kafka APIs. Faults can only target APIs that the broker supports. */
 export type ApiName =
   | 'AddOffsetsToTxn'
   | 'AddPartitionsToTxn'

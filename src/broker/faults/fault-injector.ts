@@ -53,11 +53,11 @@ import {
 } from './s3-fault.ts'
 import { hasShareSession, shareResponseTo, withSessionPartitions } from './share-faults.ts'
 
-/** Sets faults for the APIs of a broker. */
+/** Injects faults into a broker's request handling. */
 export interface Faults {
   /**
-   * Answers requests with an error. If the API reports an error for each entry of a request, every entry gets
-   * the error. Otherwise the whole request gets it.
+   * Responds to matching requests with an error. If the API reports errors per entry, every entry gets the
+   * error. Otherwise, the whole request does.
    *
    * @example
    * ```ts
@@ -76,7 +76,7 @@ export interface Faults {
    */
   error(operation: S3OperationName, error: S3ErrorName, options?: S3FaultOptions): Fault
   /**
-   * Delays requests before they are handled. With `when: 'after'`, delays their responses instead.
+   * Delays matching requests by `ms` milliseconds. With `when: 'after'`, delays their responses instead.
    *
    * @example
    * ```ts
@@ -85,11 +85,11 @@ export interface Faults {
    */
   delay(api: ApiName | S3OperationName, ms: number, options?: FaultOptions & S3FaultOptions): Fault
   /**
-   * Drops the connection instead of answering.
+   * Closes the connection instead of responding.
    *
    * @example
    * ```ts
-   * // The broker stores the next batch, but the producer does not hear of it.
+   * // The broker stores the next batch, but the producer gets no acknowledgement.
    * broker.faults.disconnect('Produce', { when: 'after', times: 1 })
    * ```
    */

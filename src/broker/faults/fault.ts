@@ -11,19 +11,18 @@ import { containsPart, type RequestPart, type ResponseError } from '../requests/
 import type { ResponseShape } from '../requests/response-shape.ts'
 import type { ClientSession } from '../requests/session.ts'
 
-/** Restricts a fault to certain requests. */
+/** Selects the requests that a fault applies to. */
 export interface FaultOptions {
-  /** The only topic to which the fault applies. By default it applies to all topics. */
+  /** Applies the fault only to this topic. By default, it applies to all topics. */
   topic?: string
-  /** The only partition to which the fault applies. By default it applies to all partitions. */
+  /** Applies the fault only to this partition. By default, it applies to all partitions. */
   partition?: number
-  /** The client id of the requests to which the fault applies. By default it applies to all clients. */
+  /** Applies the fault only to this client ID. By default, it applies to all clients. */
   clientId?: string
-  /** The number of matching requests that pass before the fault applies. The default is 0. */
+  /** The number of matching requests to let through before the fault applies. The default is 0. */
   skip?: number
   /**
-   * The number of requests after which the fault removes itself. By default, the fault applies until it is
-   * removed.
+   * The number of requests after which the fault removes itself. By default, it applies until you remove it.
    */
   times?: number
   /**
@@ -43,11 +42,13 @@ export interface InternalFaultOptions extends FaultOptions {
   bucket?: string
 }
 
-/** A fault that a program has added to its broker. */
+/** An injected fault. */
 export interface Fault extends Disposable {
-  /** The number of requests that the fault has been applied to. */
+  /** The number of requests that the fault has affected. */
   readonly hits: number
-  /** Removes the fault and releases the requests that it delays. The end of a `using` block does the same. */
+  /**
+   * Removes the fault and releases any requests that it is delaying. Leaving a `using` block does the same.
+   */
   remove(): void
 }
 

@@ -34,14 +34,14 @@ export const S3_ERRORS = [
   'PreconditionFailed',
 ] as const
 
-/** The operations of S3 that can have faults. */
+/** The S3 operations that faults can target. */
 export type S3OperationName = (typeof S3_OPERATIONS)[number]
 
-/** The errors with which a fault can answer an operation of S3. */
+/** The errors that a fault can return for an S3 operation. */
 export type S3ErrorName = (typeof S3_ERRORS)[number]
 
-/** Restricts a fault to certain requests of S3. */
+/** Selects the S3 requests that a fault applies to. */
 export interface S3FaultOptions extends Pick<FaultOptions, 'skip' | 'times' | 'when'> {
-  /** The only bucket to which the fault applies. By default it applies to all buckets. */
+  /** Applies the fault only to this bucket. By default, it applies to all buckets. */
   bucket?: string
 }

@@ -104,12 +104,14 @@ test('explains what is wrong, and exits with 1 or 2', async () => {
   })
   expect((await cli('produce t x')).code).toBe(2)
   expect((await cli('produce t -z brotli')).notes[0]).toMatch(/must be one of none, gzip, snappy, lz4, zstd/)
-  expect((await cli('produce t -p 4', { input: 'x\n' })).notes[0]).toMatch(/there is none with number 4/)
+  expect((await cli('produce t -p 4', { input: 'x\n' })).notes[0]).toMatch(/partition 4 does not exist/)
   const torn = await cli('produce t -f %k:%v\\n', { input: 'a:1\nb\n' })
   expect(torn).toMatchObject({ code: 1, notes: [expect.stringContaining('there is no ":" after %k')] })
   await cli('topic create compacted -c cleanup.policy=compact')
   expect((await cli('produce compacted', { input: 'x\n' })).notes[0]).toMatch(/INVALID_RECORD/)
-  expect((await cli('consume t -o 100')).notes[0]).toMatch(/t-0 has offsets 0 to \d, so there is no 100/)
+  expect((await cli('consume t -o 100')).notes[0]).toMatch(
+    /offset 100 is out of range: t-0 has offsets 0 to \d/,
+  )
   expect((await cli('consume t -p 0 -g g')).code).toBe(2)
   expect((await cli('consume t -g g -b sticky')).notes[0]).toMatch(/must be one of range, roundrobin/)
 })

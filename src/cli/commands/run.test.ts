@@ -57,7 +57,7 @@ describe('loggerhead run', { tags: ['system'] }, () => {
 
   test('requires a login with --user', () => {
     const { stderr } = run(['--user', 'app:secret', node, command, 'topic', 'list'])
-    expect(stderr).toContain('the broker requires a login')
+    expect(stderr).toContain('the broker requires authentication')
   })
 
   test('starts npm, which is a batch file on Windows', () => {

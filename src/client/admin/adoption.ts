@@ -26,7 +26,7 @@ export interface AdoptionResult extends TopicPartition {
  */
 export async function requireAdoptionRights(client: KafkaClient): Promise<void> {
   const { errorCode } = await client.ask(AdoptPartitions, { topics: [], validateOnly: true })
-  requireSuccess(errorCode, 'an adoption needs ALTER on the cluster, and DESCRIBE on all topics')
+  requireSuccess(errorCode, 'adopting partitions requires ALTER on the cluster and DESCRIBE on all topics')
 }
 
 /**

@@ -110,7 +110,10 @@ async function readConfigs(
   })
   const result = answer.results[0]
   if (!result)
-    throw new KafkaError('UNKNOWN_SERVER_ERROR', `the response lacks the settings of ${type} ${name}`)
+    throw new KafkaError(
+      'UNKNOWN_SERVER_ERROR',
+      `the response does not include the settings of ${type} ${name}`,
+    )
   requireSuccess(result.errorCode, result.errorMessage)
   return result.configs.map(({ name, value, configSource, readOnly, isSensitive, documentation }) => ({
     name,

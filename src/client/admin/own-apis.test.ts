@@ -21,7 +21,7 @@ test('with a broker that lacks our own APIs, calls say at once that they need Lo
       () => deleteAccessKey(client, 'id'),
       () => revokeUsers(client, ['ann']),
     ])
-      await expect(call()).rejects.toThrow('needs a current version of Loggerhead')
+      await expect(call()).rejects.toThrow('requires a current version of Loggerhead')
     expect(await problemsOn(client, 1)).toEqual([])
     expect(client.clock.mono() - startMs).toBeLessThan(1_000)
     await client.close()

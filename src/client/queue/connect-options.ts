@@ -12,49 +12,49 @@ import type { ClientWorld } from '../broker-connection.ts'
 import { KafkaClient } from '../kafka-client.ts'
 import type { ClientLogin } from '../login.ts'
 
-/** How to reach the brokers. */
+/** Options for connecting to the brokers. */
 export interface ConnectOptions {
-  /** The addresses of some brokers, such as `['localhost:9092']`. The client finds the others. */
+  /** The bootstrap addresses, such as `['localhost:9092']`. The client discovers the other brokers. */
   brokers: readonly string[]
-  /** The name by which the brokers know this client in logs and quotas. The default is `loggerhead`. */
+  /** The client ID, which brokers use in logs and quotas. The default is `loggerhead`. */
   clientId?: string
   /**
-   * The time to wait for a response, retries included, in milliseconds. The default is 10 seconds. If one
-   * broker of a cluster has gone silent, its successor gets this time again.
+   * How long to wait for a response, including retries, in milliseconds. The default is 10 seconds. If a
+   * broker in a cluster stops responding, the timeout restarts for the broker that takes over.
    */
   timeoutMs?: number
-  /** Encrypts the connections. With `true`, the client trusts the authorities of the operating system. */
+  /** Enables TLS. With `true`, the client trusts the operating system's certificate authorities. */
   tls?: boolean | TlsOptions
   sasl?: SaslPassword | SaslToken
 }
 
-/** Certificates and keys, in the PEM format. */
+/** TLS certificates and keys, in PEM format. */
 export interface TlsOptions {
-  /** The authorities to trust, in place of those of the operating system. */
+  /** The CA certificates to trust instead of the operating system's. */
   ca?: string | Buffer | undefined
-  /** The certificate that the client shows, with those that lead to its authority. */
+  /** The client certificate, followed by any intermediate certificates. */
   cert?: string | Buffer | undefined
-  /** The private key of `cert`, without a passphrase. */
+  /** The private key for `cert`. It must not be encrypted. */
   key?: string | Buffer | undefined
-  /** With `false`, any certificate is accepted. Then a third party can read and change everything. */
+  /** With `false`, any server certificate is accepted, so an attacker could read and alter all traffic. */
   rejectUnauthorized?: boolean
 }
 
-/** A login with a password. */
+/** SASL authentication with a username and password. */
 export interface SaslPassword {
   mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
   username: string
   password: string
-  /** Whether `username` and `password` are the id and the HMAC of a delegation token. This needs SCRAM. */
+  /** Whether `username` and `password` are the ID and HMAC of a delegation token. Requires SCRAM. */
   isToken?: boolean
 }
 
-/** A login with a token (RFC 7628). */
+/** SASL authentication with an OAuth bearer token (RFC 7628). */
 export interface SaslToken {
   mechanism: 'OAUTHBEARER'
-  /** Returns a token that is still valid. It is called for each login. */
+  /** Returns a valid token. Called each time the client authenticates. */
   token: () => Promise<string>
-  /** Further values for the broker, by name (KIP-342). */
+  /** SASL extensions to send to the broker (KIP-342). */
   extensions?: Readonly<Record<string, string>>
 }
 

@@ -25,42 +25,49 @@ import {
   type TimingOptions,
 } from './schedules/timing.ts'
 
-/** Chooses scheduled jobs. By default, all are chosen. */
+/** Selects scheduled jobs. An empty filter selects all of them. */
 export interface ScheduleFilter {
-  /** Only the job with this id. */
+  /** Only the job with this ID. */
   id?: string
-  /** Only the jobs that are due up to this time: a `Date`, or milliseconds since 1970. */
+  /** Only jobs due at or before this time: a `Date`, or milliseconds since the Unix epoch. */
   until?: Date | number
-  /** Only this many jobs, those that are due first. */
+  /** The maximum number of jobs to return, earliest first. */
   limit?: number
 }
 
-/** A topic to which a program adds jobs. */
+/** A topic that you can add jobs to. `openQueue` returns it. */
 export interface Queue extends AsyncDisposable {
   /**
-   * Adds a job for a later time, or one that repeats. Resolves with its id and its time when the broker has
-   * stored it in the topic `TOPIC.schedules`, which the first call creates. A worker moves it into the queue
-   * when it is due. A job replaces the scheduled job that has the same id. If both have the same pattern and
-   * time zone, the next run stays as it was. `scheduled` then has its time, which may differ from the result.
+   * Adds a job, and resolves once the broker has stored it.
    *
-   * Rejects with a `TypeError` if the time, the pattern or the time zone is invalid.
+   * An ordinary job resolves to its partition and offset. Concurrent calls share a request, so use
+   * `Promise.all` to add many. If the broker refuses a job, only that call rejects. If the broker does not
+   * respond within `timeoutMs`, the job may still have been stored.
+   *
+   * With `delayMs`, `at` or `cron`, the job is scheduled, and the call resolves to its ID and due time. The
+   * job is stored in the topic `TOPIC.schedules`, which is created on first use, and a worker moves it to the
+   * queue when it is due. It replaces any scheduled job with the same ID. If both have the same pattern and
+   * time zone, the next run keeps its time, so `scheduled` may report a different time than this call.
+   *
+   * Rejects with a `TypeError` if the record, time, pattern or time zone is invalid.
    *
    * @example
    * ```ts
    * import { openQueue } from 'loggerhead/queue'
    *
    * await using mails = await openQueue({ brokers: ['localhost:9092'], topic: 'mails' })
+   * await mails.add({ value: { to: 'bob@example.com' } }) // { partition: 0, offset: 0 }
    * const { id } = await mails.add({ value: { to: 'ada@example.com' }, delayMs: 60_000 })
    * await mails.add({ id: 'digest', value: 'weekly', cron: '0 9 * * MON', timeZone: 'Europe/Berlin' })
    * ```
    */
   add(job: Omit<NewRecord, 'timestamp'> & Timing): Promise<ScheduledRun>
   /**
-   * Adds a job, and resolves when the broker has stored it. Jobs that are added together share a request, so
-   * add many with `Promise.all`.
+   * Adds a job, and resolves to its partition and offset once the broker has stored it. Concurrent calls
+   * share a request, so use `Promise.all` to add many.
    *
-   * Rejects with a `TypeError` if the record is invalid. If the broker refuses a job, only its call is
-   * rejected. If the broker does not answer within `timeoutMs`, the job may have been stored.
+   * Rejects with a `TypeError` if the record is invalid. If the broker refuses a job, only that call rejects.
+   * If the broker does not respond within `timeoutMs`, the job may still have been stored.
    *
    * @example
    * ```ts
@@ -72,8 +79,8 @@ export interface Queue extends AsyncDisposable {
    */
   add(record: NewRecord): Promise<AddedJob>
   /**
-   * Cancels a delayed or repeating job. If this resolves before the job's time, the job does not run. A job
-   * that is in the queue already stays there, and an unknown id is no error.
+   * Cancels a delayed or repeating job. If the call resolves before the job is due, the job will not run. A
+   * job that is already in the queue stays there. An unknown ID is ignored.
    *
    * @example
    * ```ts
@@ -85,8 +92,8 @@ export interface Queue extends AsyncDisposable {
    */
   cancel(id: string): Promise<void>
   /**
-   * Returns the delayed and repeating jobs, in the order of their times. It reads the schedule topic, so its
-   * cost grows with the number of scheduled jobs.
+   * Returns the delayed and repeating jobs, ordered by due time. This reads the schedule topic, so the cost
+   * grows with the number of scheduled jobs.
    *
    * @example
    * ```ts
@@ -98,8 +105,8 @@ export interface Queue extends AsyncDisposable {
    */
   scheduled(filter?: ScheduleFilter): Promise<ScheduledJob[]>
   /**
-   * Moves a scheduled job into the queue now, with or without a worker. For a repeating job, this takes the
-   * place of its next run. Resolves with false if no job of that id is scheduled.
+   * Moves a scheduled job to the queue immediately, even if no worker is running. For a repeating job, this
+   * replaces its next run. Resolves to false if no job with this ID is scheduled.
    *
    * @example
    * ```ts
@@ -111,8 +118,8 @@ export interface Queue extends AsyncDisposable {
    */
   promote(id: string): Promise<boolean>
   /**
-   * Promotes all scheduled jobs, or those that are due up to a time, so that a test need not wait for them.
-   * Resolves with their number when they are in the queue.
+   * Promotes all scheduled jobs, or those due by `until`, so that a test does not have to wait for them.
+   * Resolves to the number of jobs once they are in the queue.
    *
    * @example
    * ```ts
@@ -124,7 +131,7 @@ export interface Queue extends AsyncDisposable {
    */
   promoteAll(filter?: Pick<ScheduleFilter, 'until'>): Promise<number>
   /**
-   * Waits for the calls that are under way, and closes the connections.
+   * Waits for pending calls, then closes the connections.
    *
    * @example
    * ```ts
@@ -175,7 +182,7 @@ class JobQueue implements Queue {
       // Other queues take options as a further argument.
       if (more.slice(0, 2).some(isObject))
         throw new TypeError(
-          'add takes one object, such as { value, delayMs }. Retries are settings of the group',
+          'add takes a single object, such as { value, delayMs }. Retries are configured on the group',
         )
       if (!isObject(job)) rejectArgument('a job', job, "an object such as { value: 'tea' }")
       requireOptions(job, JOB_OPTIONS, 'a job')
@@ -186,7 +193,8 @@ class JobQueue implements Queue {
       const record = { key, value, headers: listHeaders(headers), timestamp: timestamp ?? nowMs, partition }
       const due = dueTimeOf(job, nowMs)
       if (!due) return this.#jobs.send(record)
-      if (timestamp !== undefined) throw new TypeError('a scheduled job gets its timestamp when it is due')
+      if (timestamp !== undefined)
+        throw new TypeError('a scheduled job cannot have a timestamp: it gets one when it is due')
       const { random, view } = this.#client
       if (partition !== undefined)
         requirePartition(this.#topic, view.topics.get(this.#topic)!.partitions.length, partition)

@@ -10,10 +10,10 @@ import type { KafkaClient } from '../kafka-client.ts'
 import { type OutgoingRecord, Producer } from '../producer.ts'
 import { BATCH_BYTES, METADATA_AGE_MS } from './job.ts'
 
-/** The place of a job in its topic. */
+/** The position of a job in its topic. */
 export interface AddedJob {
   readonly partition: number
-  /** The offset, or −1 if the broker had stored the record already and no longer knows where. */
+  /** The offset, or −1 if the broker had already stored the record and no longer knows its offset. */
   readonly offset: number
 }
 

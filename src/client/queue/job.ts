@@ -12,7 +12,7 @@ export const METADATA_AGE_MS = 300_000
 /** One run of a scheduled job. */
 export interface ScheduledRun {
   readonly id: string
-  /** The time at which the run is due, in milliseconds since 1970. */
+  /** When the run is due, in milliseconds since the Unix epoch. */
   readonly at: number
 }
 
@@ -20,27 +20,27 @@ export interface ScheduledRun {
 export interface Job {
   readonly topic: string
   readonly partition: number
-  /** The place of the record in its partition. With `topic` and `partition`, it identifies the job. */
+  /** The record's offset. Together with `topic` and `partition`, it identifies the job. */
   readonly offset: number
-  /** The timestamp of the record, in milliseconds since 1970. */
+  /** The record's timestamp, in milliseconds since the Unix epoch. */
   readonly timestamp: number
   readonly key: Buffer | null
-  /** The bytes of the value. They share their memory with other records, so copy what you keep for long. */
+  /** The value. The buffer shares memory with other records, so copy it if you keep it for long. */
   readonly value: Buffer | null
-  /** The header values by name. If several headers have the same name, their values are in a list. */
+  /** The header values by name. Repeated headers have an array of values. */
   readonly headers: Readonly<Record<string, Buffer | null | readonly (Buffer | null)[]>>
-  /** The id and the due time, if the job was delayed or repeats. */
+  /** The ID and due time, if this is a delayed or repeating job. */
   readonly schedule: ScheduledRun | undefined
   /** The delivery count: 1 for the first attempt. */
   readonly attempt: number
   /**
-   * A signal that is aborted when the result of the handler no longer counts: the lock is lost, the job has
-   * timed out, or `close` has stopped waiting. Its reason is a `JobError`.
+   * Aborted when the handler's result will be ignored: the lock was lost, the job timed out, or `close`
+   * stopped waiting. The abort reason is a `JobError`.
    */
   readonly signal: AbortSignal
   /**
-   * Gives the job up for good when the handler ends, even if it throws. The record goes to the dead-letter
-   * topic, if the group has one.
+   * Rejects the job permanently once the handler finishes, even if it throws. The record goes to the group's
+   * dead-letter topic, if it has one.
    *
    * @example
    * ```ts
@@ -53,8 +53,8 @@ export interface Job {
    */
   reject(): void
   /**
-   * Has the job delivered again when the handler ends, as throwing does, but without an error to report. The
-   * attempt counts.
+   * Releases the job for redelivery once the handler finishes. This works like throwing, but reports no
+   * error. The attempt counts towards the delivery limit.
    *
    * @example
    * ```ts
@@ -70,18 +70,18 @@ export interface Job {
 }
 
 /**
- * The ways in which a job can go wrong.
+ * The ways in which a job can fail.
  *
- * - `failed`: the handler has thrown. The record is released, unless the handler has rejected it.
- * - `timed-out`: the handler has run for `jobTimeoutMs`. The record is released.
+ * - `failed`: the handler threw. The record is released, unless the handler rejected it.
+ * - `timed-out`: the handler exceeded `jobTimeoutMs`. The record is released.
  * - `closed`: the handler was still running after `closeTimeoutMs`. The record is released.
- * - `lock-lost`: the lock ended while the handler was running. Another worker may have the record.
- * - `unconfirmed`: the handler has ended, but the broker has not confirmed the result. The job may run again.
+ * - `lock-lost`: the lock was lost while the handler was running. Another worker may have the record.
+ * - `unconfirmed`: the handler finished, but the broker did not confirm the result. The job may run again.
  */
 export type JobErrorCode = 'failed' | 'timed-out' | 'closed' | 'lock-lost' | 'unconfirmed'
 
 /**
- * An error about one job. Its `cause` is what the handler has thrown, or what has ended the lock.
+ * An error that affects one job. Its `cause` is what the handler threw, or the reason the lock was lost.
  *
  * @example
  * ```ts

@@ -139,7 +139,7 @@ test('an error whose message is no text fails its job, and not the worker', () =
     })
     await fixture.confirm(2)
     expect(fixture.errors.map(({ message }) => message)).toEqual([
-      'job jobs-0@0, attempt 1: the handler has thrown',
+      'job jobs-0@0, attempt 1: the handler threw',
     ])
   }))
 
@@ -167,7 +167,7 @@ test('a queue refuses options in a second argument, as BullMQ has them', () =>
     // @ts-expect-error: only a program without types can do this
     await expect(queue.add({ value: 'a' }, { delay: 5_000 })).rejects.toThrow('such as { value, delayMs }')
     await expect(startQueue(fixture.connect('other'), 'a:b')).rejects.toThrow(
-      'the topic a:b may have only letters',
+      'invalid topic name a:b: use at most 249 letters',
     )
   }))
 

@@ -20,45 +20,45 @@ import { configureShareGroup, ISOLATION, requireShareTopics } from '../share/sha
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
-/** Processes a job. Returning accepts it, and throwing releases it for another attempt. */
+/** Processes a job. Return to accept it, or throw to release it for another attempt. */
 export type Handler = (job: Job) => unknown
 
-/** The jobs of a worker, and its limits. */
+/** Options for `work`. */
 export interface WorkerOptions {
-  /** The share group. Each job goes to one worker of each group. */
+  /** The share group. Each job is delivered to one worker in each group. */
   group: string
-  /** The topics with the jobs. The broker creates missing ones, if its settings allow this. */
+  /** The topics to take jobs from. The broker creates missing topics if its settings allow that. */
   topics: readonly string[]
-  /** The maximum number of jobs that run at the same time. The default is 1. */
+  /** The maximum number of jobs to run concurrently. The default is 1. */
   concurrency?: number
   /**
-   * Where the group begins in a topic that it has never read. This changes the group's setting
-   * `share.auto.offset.reset` if it differs, which needs the right ALTER_CONFIGS on the group. By default,
-   * a new group begins at the end. On Loggerhead, a topic that is created again while the worker runs is
-   * always read from its start.
+   * Where the group starts in a topic that it has not read before. By default, a new group starts at the end.
+   * The worker updates the group's `share.auto.offset.reset` setting if it differs, which requires
+   * ALTER_CONFIGS on the group. On Loggerhead, a topic that is recreated while the worker is running is
+   * always read from the start.
    */
   from?: 'start' | 'end' | undefined
   /**
-   * Settings for the group, such as `{ 'share.delivery.count.limit': 10 }`. The worker changes those that
-   * differ, as it does for `from`. They count for all workers of the group, and stay when the worker ends.
-   * A duration may have a unit, as in `'30s'`.
+   * Group settings, such as `{ 'share.delivery.count.limit': 10 }`. As with `from`, the worker updates those
+   * that differ. They apply to every worker in the group, and persist after this worker stops. Durations can
+   * have a unit, as in `'30s'`.
    */
   config?: Readonly<Record<string, string | number | boolean>>
   /**
-   * Whether this worker helps to deliver the delayed and repeating jobs of its topics when they are due. The
-   * default is true. At least one worker of a topic must do so.
+   * Whether this worker helps to move delayed and repeating jobs into its topics when they are due. The
+   * default is true. At least one worker per topic must do this, or scheduled jobs will not run.
    */
   schedules?: boolean
   /**
-   * The time after which a running job is aborted and released, in milliseconds. The default is five
-   * minutes. With `Infinity`, the lock is renewed for as long as the handler runs.
+   * How long a job can run before it is aborted and released, in milliseconds. The default is five minutes.
+   * With `Infinity`, the lock is renewed for as long as the handler runs.
    */
   jobTimeoutMs?: number
-  /** The time for which `close` waits for running jobs, in milliseconds. The default is 30 seconds. */
+  /** How long `close` waits for running jobs, in milliseconds. The default is 30 seconds. */
   closeTimeoutMs?: number
   /**
-   * Called with a `JobError` for each job that goes wrong, and with other errors while the worker cannot
-   * reach its brokers or is refused. The worker keeps going. By default, errors are printed to stderr.
+   * Called with a `JobError` for each job that fails, and with other errors while the brokers are unreachable
+   * or refuse the worker. The worker keeps running. By default, errors are printed to stderr.
    */
   onError?: (error: Error) => void
 }
@@ -66,8 +66,8 @@ export interface WorkerOptions {
 /** A running worker. */
 export interface Worker extends AsyncDisposable {
   /**
-   * Stops fetching, waits for the running jobs, sends their results and leaves the group. Jobs that still run
-   * after `closeTimeoutMs` are aborted and released. Never rejects: errors go to `onError`.
+   * Stops fetching, waits for running jobs, sends their results and leaves the group. Jobs still running
+   * after `closeTimeoutMs` are aborted and released. This never rejects; errors go to `onError`.
    *
    * @example
    * ```ts
@@ -108,7 +108,7 @@ function check(options: WorkerOptions, handler: Handler): void {
     rejectArgument('topics', topics, "a list with at least one name, such as ['mails']")
   requireInteger('concurrency', concurrency, 1, 0x7fffffff)
   if (from !== undefined && from !== 'start' && from !== 'end') rejectArgument('from', from, 'start or end')
-  if (!isObject(config)) rejectArgument('config', config, 'an object with settings of the group')
+  if (!isObject(config)) rejectArgument('config', config, 'an object with group settings')
   if (typeof (options.schedules ?? true) !== 'boolean')
     rejectArgument('schedules', options.schedules, 'true or false')
   if (jobTimeoutMs !== Number.POSITIVE_INFINITY) requireInteger('jobTimeoutMs', jobTimeoutMs, 1)
@@ -233,7 +233,7 @@ class JobRunner implements Worker {
     timer?.cancel()
     this.#timeout?.cancel()
     for (const wait of this.#overdue.values()) wait.cancel()
-    const what = `it was still running ${closeTimeoutMs} ms after the worker began to close (closeTimeoutMs)`
+    const what = `still running ${closeTimeoutMs} ms after the worker started closing (closeTimeoutMs)`
     for (const [delivery, { job }] of this.#running)
       this.#abandon(delivery, new JobError('closed', job, what))
     await Promise.all([this.#consumer.close(), schedulerClosed])
@@ -265,7 +265,7 @@ class JobRunner implements Worker {
     // A handler usually throws because of its signal, and that reason was reported already.
     if (job.isAborted) return
     const message: unknown = isError(cause) ? cause.message : cause
-    const what = typeof message === 'string' ? message : 'the handler has thrown'
+    const what = typeof message === 'string' ? message : 'the handler threw'
     this.#options.onError(new JobError('failed', job, what, { cause }))
   }
 
@@ -280,9 +280,9 @@ class JobRunner implements Worker {
   #lost(delivery: ShareDelivery, cause: Error, outcome: AcknowledgeOutcome | undefined): void {
     const job = this.#running.get(delivery)?.job
     if (job) {
-      this.#abort(job, new JobError('lock-lost', job, `its lock is lost: ${cause.message}`, { cause }))
+      this.#abort(job, new JobError('lock-lost', job, `the lock was lost: ${cause.message}`, { cause }))
     } else if (outcome) {
-      const what = `the broker has not confirmed its ${outcome}, so it may run again: ${cause.message}`
+      const what = `the broker did not confirm the ${outcome}, so the job may run again: ${cause.message}`
       this.#options.onError(new JobError('unconfirmed', new RunningJob(delivery), what, { cause }))
     }
   }
@@ -304,7 +304,7 @@ class JobRunner implements Worker {
     const [oldest] = this.#running.values()
     if (!oldest || !Number.isFinite(oldest.deadlineMs)) return
     const expire = () => {
-      const what = `it has run for ${this.#jobTimeoutMs} ms (jobTimeoutMs)`
+      const what = `timed out after ${this.#jobTimeoutMs} ms (jobTimeoutMs)`
       for (const [delivery, { job, deadlineMs }] of this.#running) {
         if (deadlineMs > this.#clock.mono()) break
         this.#abandon(delivery, new JobError('timed-out', job, what))

@@ -78,7 +78,9 @@ export class CelFilter {
     if (this.#failure) throw this.#failure
     if (this.#steps > STEPS_MAX) return { fault: `the filter takes more than ${STEPS_MAX} steps` }
     if (typeof result === 'boolean') return result
-    return { fault: cel.isCelError(result) ? result.message : 'the filter is neither true nor false' }
+    return {
+      fault: cel.isCelError(result) ? result.message : 'the filter does not evaluate to true or false',
+    }
   }
 
   #part(name: string, record: BatchRecord, partition: number): cel.CelInput {
@@ -161,7 +163,7 @@ export class CelFilter {
     if (kind === 'identExpr' && !bound.includes(node.name) && !TYPES.includes(node.name)) {
       const names = [...this.#variables.keys()]
       if (!names.includes(node.name))
-        throw new RecordError(`the filter names ${node.name}, but a record has only ${names.join(', ')}`)
+        throw new RecordError(`the filter refers to ${node.name}, but a record has only ${names.join(', ')}`)
       this.#used.add(node.name)
     } else if (kind === 'selectExpr') visit(node.operand)
     else if (kind === 'listExpr') node.elements.forEach(count)
@@ -190,7 +192,7 @@ function parseExpression(expression: string): Expr {
     return cel.parse(expression).expr!
   } catch (error) {
     throw new RecordError(
-      `the filter is no valid CEL: ${(error as Error).message.replace('<input>:', 'at ')}`,
+      `the filter is not valid CEL: ${(error as Error).message.replace('<input>:', 'at ')}`,
     )
   }
 }

@@ -94,12 +94,12 @@ export class RecordCodec {
   /** Returns the bytes for JSON, with the schema that this part of another record names, and in its way. */
   encodeLike(model: TaggedRecord, part: RecordPart, json: string): Buffer {
     const tag = findSchemaTag(model, part)
-    const found = tag ? this.#find({ part, id: tag.id }) : { fault: 'names no schema' }
+    const found = tag ? this.#find({ part, id: tag.id }) : { fault: 'has no schema id' }
     if ('fault' in found) throw new RecordError(`the ${part} ${found.fault}`)
     const { header, id } = tag!
     const prefix = readIndexes(header ?? model[part]!, found.type === 'PROTOBUF')
     try {
-      if (!prefix) throw new SchemaError('the indexes of its message are malformed')
+      if (!prefix) throw new SchemaError('its message indexes are malformed')
       const reserve = this.#reserve
       const budget = budgetFor(json, { ...DEFAULT_SCHEMA_LIMITS, stepsMax: reserve.steps + FREE_STEPS })
       const payload = found.schema.encode(json, prefix.indexes, budget)
@@ -112,7 +112,7 @@ export class RecordCodec {
       return header ? payload : Buffer.concat([model[part]!.subarray(0, prefix.end), payload])
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
-      throw new RecordError(`the ${part} does not fit its schema ${id}: ${error.message}`)
+      throw new RecordError(`the ${part} does not match schema ${id}: ${error.message}`)
     }
   }
 
@@ -121,7 +121,7 @@ export class RecordCodec {
     const found = this.#schemas.get(key)
     if (found) return found
     if (this.missing.size < MISSING_MAX) this.missing.set(key, name)
-    return { fault: `has the schema ${name.id}, but the records before it name too many others` }
+    return { fault: `uses schema ${name.id}, but earlier records already use too many other schemas` }
   }
 
   #decodeInternal({ key, value }: TaggedRecord, part: RecordPart): Decoding | undefined {
@@ -140,6 +140,6 @@ async function parsed(id: number | string, found: SchemaLookup): Promise<Parsed>
     return { type: found.type, schema: await parseCached(found, { limits: DEFAULT_SCHEMA_LIMITS }) }
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
-    return { fault: `has the schema ${id}, which cannot be used: ${error.message}` }
+    return { fault: `uses schema ${id}, which cannot be used: ${error.message}` }
   }
 }

@@ -42,7 +42,7 @@ function csvCell(text: string | null | undefined): string {
 export function parseRecordLine(line: string, codec: RecordCodec): ImportedRecord {
   const fields = objectOf(parseLine(line), 'a record')
   if (!fields.has('value') && !fields.has('valueBase64'))
-    throw new RecordError('it has no field value: write a record as {"key":"…","value":"…"}')
+    throw new RecordError('the value field is missing: write a record as {"key":"…","value":"…"}')
   const list = fields.get('headers') ?? []
   if (!isJsonArray(list)) throw new RecordError('headers must be an array')
   const headers = list.map(item => {
@@ -74,7 +74,7 @@ function parseLine(line: string): Json {
   try {
     return parseLosslessJson(line, { allowsDuplicates: true })
   } catch (error) {
-    throw error instanceof JsonError ? new RecordError(`it is no JSON: ${error.message}`) : error
+    throw error instanceof JsonError ? new RecordError(`invalid JSON: ${error.message}`) : error
   }
 }
 

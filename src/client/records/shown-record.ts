@@ -82,7 +82,7 @@ export function showPart(
   if (bytes === null) return null
   if (format !== 'auto' && format !== 'schema') return showBytes(bytes, lengthMax, format)
   const decoded =
-    codec.decode(record, part) ?? (format === 'schema' ? { fault: 'names no schema' } : undefined)
+    codec.decode(record, part) ?? (format === 'schema' ? { fault: 'has no schema id' } : undefined)
   if (!decoded) return showBytes(bytes, lengthMax)
   if ('fault' in decoded)
     return {

@@ -114,7 +114,7 @@ describe('a filter', () => {
   })
 
   test.each([
-    ['value.total >', 'no valid CEL'],
+    ['value.total >', 'not valid CEL'],
     ['total > 100', 'names total, but a record has only key, value'],
     ['value.all(a, value.all(b, value.all(c, true)))', 'nests more than 2 loops'],
   ])('is refused if it is invalid (%#)', (filter, message) =>
@@ -200,8 +200,8 @@ describe('a file', () => {
   })
 
   test.each([
-    ['{"value":1', 'it is no JSON'],
-    ['{"total":5}', 'it has no field value'],
+    ['{"value":1', 'invalid JSON'],
+    ['{"total":5}', 'the value field is missing'],
     ['{"valueBase64":"a b"}', 'valueBase64 is not base64'],
     ['{"value":"","timestamp":9223372036854775807}', 'timestamp must be an integer'],
   ])('is refused with the number of the line %s', (line, message) =>

@@ -131,7 +131,7 @@ export function importRecords(
     count += 1 + records.at(-1)!.headers.length
     if (count > IMPORTED_MAX)
       throw new RecordError(
-        `the lines have more than ${IMPORTED_MAX} records and headers: send them in parts`,
+        `the lines contain more than ${IMPORTED_MAX} records and headers: send them in parts`,
       )
   }
   return records
@@ -167,7 +167,7 @@ export function decodeRecords({ records }: { records: readonly TaggedRecord[] },
   const decoded: Record<RecordPart, Decoding>[] = []
   for (const record of records) {
     const decode = (part: RecordPart) =>
-      codec.decode(record, part, 'standard') ?? { fault: 'names no schema' }
+      codec.decode(record, part, 'standard') ?? { fault: 'has no schema id' }
     decoded.push({ key: decode('key'), value: decode('value') })
     if (codec.steps > DECODING_STEPS_MAX) break
   }

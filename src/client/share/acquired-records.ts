@@ -118,7 +118,7 @@ export class AcquiredReader {
         while (index < positions.length && lastOffsetOf(bytes, positions[index]!) < first) index++
         const at = positions[index]
         if (at === undefined) {
-          found.push({ first, last: lastOffset, unreadable: 'the response lacks their batch' })
+          found.push({ first, last: lastOffset, unreadable: 'the response does not include their batch' })
           break
         }
         const last = Math.min(lastOffset, lastOffsetOf(bytes, at))

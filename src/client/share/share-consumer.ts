@@ -162,7 +162,8 @@ export class ShareConsumer {
   async close(): Promise<void> {
     void this.stopFetching()
     const { timeoutMs } = this.#client
-    const late = () => new Error(`the brokers did not answer in ${timeoutMs / 1000} s, while the member left`)
+    const late = () =>
+      new Error(`the brokers did not respond within ${timeoutMs / 1000} s while the member was leaving`)
     const closed = this.#until(() => this.#sessions.size === 0)
     const leaving = closed.then(() => this.#member.leave())
     try {

@@ -402,7 +402,10 @@ function keyOf(topicId: string, partition: number): string {
 
 function requireAnswered(slots: readonly Slot[]): void {
   if (slots.some(({ held }) => held.awaitsAnswer))
-    throw new KafkaError('UNKNOWN_SERVER_ERROR', 'the response lacks a partition that was acknowledged')
+    throw new KafkaError(
+      'UNKNOWN_SERVER_ERROR',
+      'the response does not include a partition that was acknowledged',
+    )
 }
 
 function acknowledgementsOf(held: HeldRecords) {

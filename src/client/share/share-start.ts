@@ -51,7 +51,8 @@ export async function requireShareTopics(
   if (!broker.supports(ShareFetch) || broker.versionFor(ShareFetch) < 2)
     throw new KafkaError(
       'UNSUPPORTED_VERSION',
-      'this cluster lacks the share groups of Kafka 4.2: use Apache Kafka 4.2 or later, or Loggerhead without an older kafkaVersion (--kafka-version)',
+      'this cluster does not support the share groups of Kafka 4.2: use Apache Kafka 4.2 or later, or ' +
+        'Loggerhead without an older kafkaVersion (--kafka-version)',
     )
   const topicIds: string[] = []
   for (const topic of topics) topicIds.push((await requireNamedTopic(client, topic, allowCreate)).topicId)
@@ -109,7 +110,9 @@ async function awaitSettingsAt(
     const read = describe(client, group, wanted, leader)
     const shown = await waitAtMost(client.clock, client.timeoutMs, read, 'share-settings').catch(() => {})
     if (shown === undefined || missingIn(shown, wanted).length === 0) return
-    const text = `broker ${leader} does not show ${textOf(wanted)}: it lags, or another member sets other values`
+    const text =
+      `broker ${leader} does not report ${textOf(wanted)}: it is lagging, or another member is setting ` +
+      'different values'
     if (!(await pauses.next())) throw new KafkaError('REQUEST_TIMED_OUT', text)
     // The default of another member may have overtaken the change.
     await store(client, group, wanted)
@@ -128,7 +131,7 @@ export async function requireNamedTopic(client: KafkaClient, topic: string, allo
     if (error.error === 'UNKNOWN_TOPIC_OR_PARTITION')
       throw new KafkaError(error.error, `there is no topic ${topic}: create it first`)
     const isBadName = error.error === 'INVALID_TOPIC_EXCEPTION'
-    const text = `the name of the topic ${topic} may have only letters, digits, and any of ._-, and at most 249 of them`
+    const text = `invalid topic name ${topic}: use at most 249 letters, digits, dots, underscores and hyphens`
     throw isBadName ? new KafkaError(error.error, text) : error
   }
 }
@@ -141,7 +144,7 @@ async function alter(
   const error = await alterConfigs(client, { type: 'group', name: group }, changes)
   if (!error) return
   const remedy =
-    'allow this user ALTER_CONFIGS on the group, or DESCRIBE_CONFIGS after somebody else has set it'
+    'grant this user ALTER_CONFIGS on the group, or DESCRIBE_CONFIGS if someone else has already set it'
   const reason = error.error === 'GROUP_AUTHORIZATION_FAILED' ? remedy : error.message
   throw new KafkaError(error.error, `cannot set ${textOf(changes)} for the group ${group}: ${reason}`)
 }

@@ -3,21 +3,21 @@ import { type Bytes, isObject, requireBytes, requireInteger } from '../../base/a
 import type { KeyValue } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
-/** A key with its value. */
+/** A key with its value and metadata. */
 export interface KvEntry<Text = string> {
   readonly key: Text
   readonly value: Text
-  /** The revision of the last change. Every write has a higher revision than the one before. */
+  /** The revision of the last change. Revisions increase with every write. */
   readonly revision: number
-  /** The revision in which the key was created. A key that was deleted and put again is a new one. */
+  /** The revision at which the key was created. Deleting and rewriting a key creates a new one. */
   readonly createRevision: number
-  /** The number of changes since the key was created, beginning with 1. */
+  /** The number of writes since the key was created, starting at 1. */
   readonly version: number
-  /** The id of the lease with which the key ends. */
+  /** The ID of the lease that the key is attached to. */
   readonly lease: bigint | undefined
 }
 
-/** One key, or all keys that begin with a prefix. */
+/** A single key, or all keys with a prefix. */
 export type KvKeys = Bytes | { readonly prefix: Bytes }
 
 /** Converts the bytes of keys and values to what the program wants. */

@@ -21,8 +21,8 @@ describe.each(['serializable', 'snapshot'] as const)('an interactive transaction
     expect(await kv.get('c')).toBeUndefined()
     expect(await transaction.commit()).toEqual({ revision: 5 })
     expect((await kv.list()).map(({ key }) => key)).toEqual(['b', 'c', 'other'])
-    expect(() => transaction.put('d', '3')).toThrow('has ended')
-    await expect(transaction.commit()).rejects.toThrow('has ended')
+    expect(() => transaction.put('d', '3')).toThrow('has already ended')
+    await expect(transaction.commit()).rejects.toThrow('has already ended')
   })
 
   test.each(['put', 'deleted', 'created'])('does not overwrite a key that was %s meanwhile', async change => {

@@ -11,16 +11,17 @@ import type { KvLeaderAccess } from './kv-leader-access.ts'
 import type { KvLease } from './lease.ts'
 import { idOfLease } from './transaction.ts'
 
-/** The options of `kv.begin`. */
+/** Options for `kv.begin`. */
 export interface KvBeginOptions {
   /**
-   * With `serializable`, the default, the commit fails if somebody has changed what the transaction has read.
-   * With `snapshot`, it fails if somebody has changed what the transaction writes, so write skew can happen.
+   * With `serializable` (the default), the commit fails if another writer has changed anything that the
+   * transaction read. With `snapshot`, it fails only if another writer has changed something that the
+   * transaction writes, so write skew is possible.
    */
   readonly isolation?: 'serializable' | 'snapshot'
 }
 
-/** A transaction that has begun. Its reads see one revision of the store, and its own writes. */
+/** An open transaction. Its reads see a single revision of the store, plus its own writes. */
 export interface KvInteractiveTransaction<Text = string> {
   /** The revision that the transaction reads. */
   readonly revision: number
@@ -28,13 +29,13 @@ export interface KvInteractiveTransaction<Text = string> {
   get(key: Bytes): Promise<Text | undefined>
   /** Returns the keys with a prefix and their values, sorted by key. */
   list(options?: { readonly prefix?: Bytes }): Promise<{ readonly key: Text; readonly value: Text }[]>
-  /** Notes a new value. Others see it after the commit. */
+  /** Buffers a write. Other clients see it after the commit. */
   put(key: Bytes, value: Bytes, options?: { readonly lease?: KvLease }): void
-  /** Notes that a key is deleted. Others see that after the commit. */
+  /** Buffers a deletion. Other clients see it after the commit. */
   delete(key: Bytes): void
   /**
-   * Writes everything in one step, and ends the transaction. Returns undefined if another write is in
-   * conflict with it. Then nothing was written, and the program may begin again.
+   * Applies all writes atomically and ends the transaction. Resolves to undefined if it conflicts with
+   * another write. In that case nothing was written, and you can retry with a new transaction.
    */
   commit(): Promise<{ readonly revision: number } | undefined>
 }
@@ -112,7 +113,7 @@ export class LiveKvTransaction<Text> implements KvInteractiveTransaction<Text> {
   }
 
   #open(): InteractiveTransaction {
-    if (this.#hasEnded) throw new Error('the transaction has ended with its commit: begin another one')
+    if (this.#hasEnded) throw new Error('the transaction has already ended with a commit: begin a new one')
     return this.#transaction
   }
 

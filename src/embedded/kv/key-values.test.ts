@@ -164,7 +164,7 @@ describe('a wrong argument', () => {
   type Loose = Record<keyof KeyValues, (...args: unknown[]) => Promise<unknown>>
   const BYTES = 'a string or a Uint8Array'
   const KEYS = 'a string, a Uint8Array or an object with a prefix'
-  const ENTRY = 'an entry that kv.get has returned, or undefined if the key must not exist'
+  const ENTRY = 'an entry returned by kv.get, or undefined if the key must not exist'
   // There are no brokers, because a wrong call does not get so far.
   const kv = LiveKeyValues.of({} as LiveNodes) as unknown as Loose
 
@@ -175,7 +175,7 @@ describe('a wrong argument', () => {
     [`value is an object, but must be ${BYTES}`, kv => kv.put('k', { total: 5 })],
     ['ttl is not an option of kv.put', kv => kv.put('k', 'v', { ttl: 5 })],
     [
-      'lease is 0, but must be an object with an id, such as kv.lease returns',
+      'lease is 0, but must be an object with an id, such as the result of kv.lease',
       kv => kv.put('k', 'v', { lease: 0n }),
     ],
     [`key is null, but must be ${BYTES}`, kv => kv.get(null)],
@@ -187,7 +187,7 @@ describe('a wrong argument', () => {
     ['prefx is not an option of kv.list, did you mean prefix?', kv => kv.list({ prefx: 'a/' })],
     [`prefix is 5, but must be ${BYTES}`, kv => kv.list({ prefix: 5 })],
     [
-      'lease.id is 18446744073709551617, but must be the id of a lease, which is a bigint of 64 bits',
+      'lease.id is 18446744073709551617, but must be a lease id, which is a 64-bit bigint',
       kv => kv.put('k', 'v', { lease: { id: 2n ** 64n + 1n } }),
     ],
     ['limit is -1, but must be a whole number from 0', kv => kv.list({ limit: -1 })],
@@ -304,7 +304,7 @@ describe('a lease', () => {
     const { kv } = await start()
     const { id } = await kv.lease(2)
     const lease = id as unknown as KvLease
-    const message = 'but must be an object with an id, such as kv.lease returns'
+    const message = 'but must be an object with an id, such as the result of kv.lease'
     await expect(kv.put('k', '1', { lease })).rejects.toThrow(message)
     await expect(kv.compareAndSet('k', undefined, '1', { lease })).rejects.toThrow(message)
     expect(await kv.get('k')).toBeUndefined()

@@ -30,9 +30,9 @@ import {
 } from './transaction.ts'
 import { type KvChange, type KvWatchOptions, LiveKvWatch } from './watch.ts'
 
-/** The entries that `list` returns. */
+/** Options for `kv.list`. */
 export interface KvListOptions {
-  /** The beginning of the keys. By default, all keys are listed. */
+  /** The key prefix. By default, all keys are listed. */
   readonly prefix?: Bytes
   /** The maximum number of entries. */
   readonly limit?: number
@@ -43,7 +43,7 @@ export interface KvListOptions {
 /** The result of a write. */
 export interface KvWrite<Text = string> {
   readonly revision: number
-  /** The entry that the key had before, if it existed. */
+  /** The key's previous entry, if it existed. */
   readonly previous: KvEntry<Text> | undefined
 }
 
@@ -51,12 +51,12 @@ export interface KvWrite<Text = string> {
 export interface KeyValues<Text = string> {
   /** A view of the store that returns keys and values as buffers. */
   readonly buffers: KeyValues<Buffer>
-  /** The spans of keys into which the store is split, so that several brokers share its work. */
+  /** The key ranges into which the store is split, so that several brokers can share its load. */
   readonly regions: KvRegions<Text>
 
   /**
-   * Returns a key with its value, or undefined if it does not exist. With `revision`, returns the entry as it
-   * was then.
+   * Returns the entry for a key, or undefined if it does not exist. With `revision`, returns the entry as it
+   * was at that revision.
    *
    * @example
    * ```ts
@@ -68,18 +68,32 @@ export interface KeyValues<Text = string> {
   get(key: Bytes, options?: { readonly revision?: number }): Promise<KvEntry<Text> | undefined>
   /** Returns the entries with a prefix, sorted by key. */
   list(options?: KvListOptions): Promise<KvEntry<Text>[]>
-  /** Writes a value. With a lease, the key ends together with the lease. */
-  put(key: Bytes, value: Bytes, options?: { readonly lease?: KvLease }): Promise<KvWrite<Text>>
-  /** Deletes one key or all keys with a prefix. Returns how many there were. */
-  delete(keys: KvKeys): Promise<number>
-
   /**
-   * Writes a value if the key has not changed since the program has read `expected`. If `expected` is
-   * undefined, the key must not exist. Returns undefined if the key has changed.
+   * Writes a value. With a lease, the key is deleted when the lease expires or is revoked.
    *
    * @example
    * ```ts
-   * // Adds 1, and tries again if another writer was faster.
+   * const { revision, previous } = await broker.kv.put('config/greeting', 'hello')
+   * ```
+   */
+  put(key: Bytes, value: Bytes, options?: { readonly lease?: KvLease }): Promise<KvWrite<Text>>
+  /**
+   * Deletes one key, or all keys with a prefix, and returns the number deleted.
+   *
+   * @example
+   * ```ts
+   * await broker.kv.delete({ prefix: 'config/' }) // 1
+   * ```
+   */
+  delete(keys: KvKeys): Promise<number>
+
+  /**
+   * Writes a value only if the key has not changed since you read `expected`. If `expected` is undefined, the
+   * key must not exist. Resolves to undefined if the key has changed.
+   *
+   * @example
+   * ```ts
+   * // Adds 1, and retries if another writer got there first.
    * for (;;) {
    *   const visits = await broker.kv.get('visits')
    *   if (await broker.kv.compareAndSet('visits', visits, String(Number(visits?.value ?? 0) + 1))) break
@@ -93,7 +107,7 @@ export interface KeyValues<Text = string> {
     options?: { readonly lease?: KvLease },
   ): Promise<KvWrite<Text> | undefined>
   /**
-   * Compares some keys, and then carries out one of two lists of operations in one step.
+   * Evaluates the `compare` conditions, then atomically runs the `success` or `failure` operations.
    *
    * @example
    * ```ts
@@ -111,7 +125,7 @@ export interface KeyValues<Text = string> {
   >(transaction: KvTransaction<Success, Failure>): Promise<KvOutcome<Success, Failure, Text>>
 
   /**
-   * Begins a transaction that reads one revision of the store, and writes when it commits.
+   * Begins a transaction that reads from one revision of the store, and applies its writes on commit.
    *
    * @example
    * ```ts
@@ -123,8 +137,8 @@ export interface KeyValues<Text = string> {
   begin(options?: KvBeginOptions): Promise<KvInteractiveTransaction<Text>>
 
   /**
-   * Yields every change after the call, in order. Ends when the signal is aborted, the loop is left, or the
-   * broker closes.
+   * Yields every change made after the call, in order. Stops when the signal is aborted, you exit the loop,
+   * or the broker closes.
    *
    * @example
    * ```ts
@@ -136,7 +150,8 @@ export interface KeyValues<Text = string> {
    */
   watch(keys: KvKeys, options?: KvWatchOptions): AsyncIterableIterator<KvChange<Text>>
   /**
-   * Grants a lease for some seconds, at least 2. It is renewed until it is revoked or the program ends.
+   * Grants a lease with a time to live in seconds (at least 2). By default, it is renewed automatically until
+   * you revoke it or the program exits.
    *
    * @example
    * ```ts
@@ -220,7 +235,7 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
       rejectArgument(
         'expected',
         expected,
-        'an entry that kv.get has returned, or undefined if the key must not exist',
+        'an entry returned by kv.get, or undefined if the key must not exist',
       )
     const write = { put: name, value: copyArgument(value, 'value'), lease: { id: idOfLease(options.lease) } }
     const { succeeded, revision, results } = await this.transaction({

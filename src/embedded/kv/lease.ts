@@ -5,21 +5,21 @@ import { isKvError, KvError } from '../../kv/errors.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { KvLeaderAccess } from './kv-leader-access.ts'
 
-/** The options of `lease`. */
+/** Options for `kv.lease`. */
 export interface KvLeaseOptions {
   /**
-   * Whether the lease is renewed until it is revoked or the program ends. The default is true. Otherwise it
-   * ends after its time, unless the program calls `renew`.
+   * Whether to renew the lease until it is revoked or the program exits. The default is true. With false, it
+   * expires after its time to live unless you call `renew`.
    */
   readonly keepAlive?: boolean
 }
 
-/** A lease. When it expires or is revoked, the store deletes the keys that were put with it. */
+/** A lease. When it expires or is revoked, the store deletes the keys attached to it. */
 export interface KvLease {
   readonly id: bigint
-  /** Begins the time of the lease again. Throws LEASE_NOT_FOUND if the lease has ended. */
+  /** Restarts the time to live. Throws a `KvError` with `LEASE_NOT_FOUND` if the lease no longer exists. */
   renew(): Promise<void>
-  /** Ends the lease, and deletes its keys. */
+  /** Revokes the lease and deletes its keys. */
   revoke(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }

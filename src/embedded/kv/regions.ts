@@ -1,36 +1,37 @@
 /** The regions of the key-value store, as programs see them. There are only types here. */
 import type { Bytes } from '../../base/arguments.ts'
 
-/** A span of keys that has a Raft group of its own. */
+/** A range of keys with its own Raft group. */
 export interface KvRegion<Text = string> {
-  /** Region 0 is the root, which has the lowest keys. */
+  /** Region 0 is the root, which holds the lowest keys. */
   readonly id: number
-  /** The first key. It is empty for the root. */
+  /** The first key. Empty for the root. */
   readonly from: Text
-  /** The first key of the next region. It is undefined for the last region. */
+  /** The first key of the next region. Undefined for the last region. */
   readonly to: Text | undefined
-  /** The broker that leads the region, or undefined if none does. */
+  /** The ID of the region's leader, or undefined if it has none. */
   readonly leader: number | undefined
-  /** The brokers that have a replica. */
+  /** The IDs of the brokers that hold a replica. */
   readonly replicas: readonly number[]
-  /** The size of the keys and values with their history, or undefined if the leader has not answered. */
+  /** The size of the keys, values and history in bytes, or undefined if the leader did not respond. */
   readonly bytes: number | undefined
-  /** The leader's objection to this entry, such as that it owns other keys. Normally there is none. */
+  /** An inconsistency reported by the leader, such as owning a different range. Normally undefined. */
   readonly problem: string | undefined
 }
 
 /**
- * Lists and changes the regions of a key-value store. Clients can go on reading and writing meanwhile.
+ * Lists and changes the regions of a key-value store. Clients can keep reading and writing meanwhile.
+ * Failures are thrown as a `KvError`.
  *
- * If `split` or `merge` throws LEADER_CHANGED, STOPPED or TIMED_OUT, the change may still take effect. It is
- * not tried again, so look at `list` first.
+ * If `split` or `merge` throws `LEADER_CHANGED`, `STOPPED` or `TIMED_OUT`, the change may still take effect.
+ * It is not retried automatically, so check `list` before you retry.
  */
 export interface KvRegions<Text = string> {
-  /** Returns the regions in the order of their keys. A store that was never split has one. */
+  /** Returns the regions in key order. A store that has never been split has one region. */
   list(): Promise<KvRegion<Text>[]>
   /**
-   * Gives the keys of a region from `key` on to a new region, and returns its id. Throws REGION_EXISTS if a
-   * region begins there.
+   * Splits a region at `key`, and returns the ID of the new region, which starts at that key. Throws
+   * `REGION_EXISTS` if a region already starts there.
    *
    * @example
    * ```ts
@@ -40,8 +41,8 @@ export interface KvRegions<Text = string> {
    */
   split(key: Bytes): Promise<number>
   /**
-   * Joins two neighbours, and returns the id of the one that remains. That is the one with the lower keys.
-   * Throws REGION_NOT_FOUND, or REGIONS_APART if they are no neighbours.
+   * Merges two adjacent regions, and returns the ID of the remaining one, which is the one with the lower
+   * keys. Throws `REGION_NOT_FOUND`, or `REGIONS_APART` if they are not adjacent.
    *
    * @example
    * ```ts
@@ -51,8 +52,8 @@ export interface KvRegions<Text = string> {
    */
   merge(one: number, other: number): Promise<number>
   /**
-   * Puts the replicas of a region on these brokers, and resolves when they have caught up. Throws
-   * REGION_NOT_FOUND, or REGION_NOT_MOVED with the reason, such as a broker that is down.
+   * Moves a region's replicas to these brokers, and resolves once they have caught up. Throws
+   * `REGION_NOT_FOUND`, or `REGION_NOT_MOVED` with a reason, such as a broker that is down.
    *
    * @example
    * ```ts

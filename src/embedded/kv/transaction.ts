@@ -22,7 +22,7 @@ import {
   requireCount,
 } from './entry.ts'
 
-/** A comparison of one key. A key that does not exist has the revision and the version 0, and no value. */
+/** A comparison on one key. A key that does not exist has revision 0, version 0 and no value. */
 export type KvCondition = {
   readonly key: Bytes
   /** The comparison: `=` (the default), `!=`, `<` or `>`. */
@@ -42,7 +42,7 @@ export type KvOperation =
   | { readonly put: Bytes; readonly value: Bytes; readonly lease?: { readonly id: bigint } }
   | { readonly delete: KvKeys }
 
-/** The result of an operation: `get` an entry, `list` entries, and `delete` the number of deleted keys. */
+/** The result of an operation: an entry for `get`, entries for `list`, and a count for `delete`. */
 export type KvResult<Operation, Text = string> = Operation extends { readonly get: Bytes }
   ? KvEntry<Text> | undefined
   : Operation extends { readonly list: Bytes }
@@ -55,20 +55,20 @@ type Results<Operations extends readonly KvOperation[], Text> = {
   [Index in keyof Operations]: KvResult<Operations[Index], Text>
 }
 
-/** Conditions, and the operations for each of the two outcomes. */
+/** A set of conditions, and the operations to run for each outcome. */
 export interface KvTransaction<
   Success extends readonly KvOperation[] = readonly KvOperation[],
   Failure extends readonly KvOperation[] = readonly KvOperation[],
 > {
   /** The conditions. Without any, the transaction succeeds. */
   readonly compare?: readonly KvCondition[]
-  /** The operations if all conditions hold. */
+  /** The operations to run if all conditions hold. */
   readonly success?: Success
-  /** The operations if a condition does not hold. */
+  /** The operations to run if any condition fails. */
   readonly failure?: Failure
 }
 
-/** Says whether all conditions held, and has the result of each operation that was carried out. */
+/** Whether all conditions held, and the result of each operation that ran. */
 export type KvOutcome<
   Success extends readonly KvOperation[],
   Failure extends readonly KvOperation[],
@@ -150,12 +150,12 @@ function operationOf(operation: KvOperation, place: string): RequestOp {
 export function idOfLease(lease: { readonly id: bigint } | undefined, name = 'lease'): bigint {
   if (lease == null) return 0n
   if (typeof lease.id === 'bigint') return requireId(lease.id, `${name}.id`)
-  return rejectArgument(name, lease, 'an object with an id, such as kv.lease returns')
+  return rejectArgument(name, lease, 'an object with an id, such as the result of kv.lease')
 }
 
 function requireId(id: bigint, name: string): bigint {
   if (typeof id === 'bigint' && BigInt.asIntN(64, id) === id) return id
-  return rejectArgument(name, id, 'the id of a lease, which is a bigint of 64 bits')
+  return rejectArgument(name, id, 'a lease id, which is a 64-bit bigint')
 }
 
 /** Returns the results of the operations that were carried out. */

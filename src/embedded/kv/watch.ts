@@ -10,24 +10,24 @@ import type { WatchChanges } from '../../kv/server/watcher.ts'
 import { entryOf, type KvDecoder, type KvEntry, type KvKeys, requestRangeOf } from './entry.ts'
 import { isOutcomeUnknown, type KvLeaderAccess } from './kv-leader-access.ts'
 
-/** The options of `watch`. */
+/** Options for `kv.watch`. */
 export interface KvWatchOptions {
-  /** Ends the watch when it is aborted. */
+  /** Stops the watch when aborted. */
   readonly signal?: AbortSignal
-  /** The first revision whose changes are wanted. By default, these are the changes after the call. */
+  /** The revision to start from. By default, the watch starts with the first change after the call. */
   readonly from?: number
-  /** Begins with the keys that exist already, as if they were put now. */
+  /** Yields the existing keys first, as if they had just been written. */
   readonly existing?: boolean
 }
 
-/** A key was put. */
+/** A key was written. */
 export interface KvPut<Text = string> extends KvEntry<Text> {
   readonly type: 'put'
-  /** The entry that the key had before, if it existed. */
+  /** The key's previous entry, if it existed. */
   readonly previous: KvEntry<Text> | undefined
 }
 
-/** A key was deleted, or its lease has ended. */
+/** A key was deleted, either directly or because its lease ended. */
 export interface KvDeletion<Text = string> {
   readonly type: 'delete'
   readonly key: Text
@@ -35,7 +35,7 @@ export interface KvDeletion<Text = string> {
   readonly previous: KvEntry<Text> | undefined
 }
 
-/** A change that a watch yields. */
+/** A change yielded by a watch. */
 export type KvChange<Text = string> = KvPut<Text> | KvDeletion<Text>
 
 const RETRY_MS = 10

@@ -48,7 +48,7 @@ export class CallServer {
   #call({ id, handle, member: name, args }: ControlCall): void {
     const held = this.#held.get(handle)
     if (!held || !Object.hasOwn(REMOTE_MEMBERS[held.type], name)) {
-      const text = `this broker has no ${name}: use the same version of loggerhead in both processes`
+      const text = `this broker does not support ${name}: use the same loggerhead version in both processes`
       this.#send(failureResponseOf(id, new TypeError(text)))
       return
     }

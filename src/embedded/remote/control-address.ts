@@ -18,6 +18,7 @@ export function parseControlAddress(text: string | undefined): ControlAddress {
   if (token && host === CONTROL_HOST) return { port: Number(port), token }
   const problem = text ? `is not TOKEN@${CONTROL_HOST}:PORT` : 'is not set'
   throw new Error(
-    `LOGGERHEAD_CONTROL ${problem}: start the tests with "loggerhead run -- COMMAND", or add loggerhead/global-setup to the settings of the test runner`,
+    `LOGGERHEAD_CONTROL ${problem}: start the tests with "loggerhead run -- COMMAND", or add ` +
+      "loggerhead/global-setup to your test runner's configuration",
   )
 }

@@ -75,7 +75,7 @@ describe('the control port', () => {
   test('reaches only the helpers, and closes the connection after a line that is no request', async () => {
     const { address, talk } = await startWithPort()
     const [, ...responses] = await talk(address.token, call('nodes'), call('constructor'), 'nonsense')
-    const refusal = { error: { message: expect.stringContaining('this broker has no') } }
+    const refusal = { error: { message: expect.stringContaining('this broker does not support') } }
     expect(responses).toMatchObject([refusal, refusal])
   })
 })

@@ -51,7 +51,7 @@ function serve(connection: Connection, root: ControlRoot, token: string, clock: 
       send(
         failureResponseOf(
           ROOT_HANDLE,
-          new Error('the token in LOGGERHEAD_CONTROL is not that of this broker'),
+          new Error('the token in LOGGERHEAD_CONTROL does not match this broker'),
         ),
       )
       return connection.end()
@@ -86,8 +86,8 @@ export async function connectToControlPort(
   const lines = new Lines(line => events.message(line.toString()))
   const begin = () => ({ data: (bytes: Buffer) => lines.add(bytes), drain() {}, close: events.end })
   const connection = await network.connect({ host: CONTROL_HOST, port }, begin).catch(cause => {
-    const text = `LOGGERHEAD_CONTROL names the port ${port}, but no broker listens there (${cause.code})`
-    throw new Error(`${text}: the program that has started the broker may have ended`)
+    const text = `LOGGERHEAD_CONTROL specifies port ${port}, but no broker is listening there (${cause.code})`
+    throw new Error(`${text}: the program that started the broker may have exited`)
   })
   const send = (message: string) => connection.send([Buffer.from(message), NEWLINE])
   send(token)

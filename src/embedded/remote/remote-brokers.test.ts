@@ -88,7 +88,7 @@ describe('a broker with a control port', options, () => {
       transaction.put('step', 'one')
       expect(await transaction.get('step')).toBe('one')
       expect(await transaction.commit()).toEqual({ revision: (await broker.kv.get('step'))!.revision })
-      expect(() => transaction.delete('step')).toThrow('has ended')
+      expect(() => transaction.delete('step')).toThrow('has already ended')
     })
 
     test('has the key-value store with its watches and leases', async () => {
@@ -143,5 +143,5 @@ test('another process kills a broker of a cluster, and learns when the cluster s
 
   await started.close()
   expect(() => cluster.topics()).toThrow('the cluster in the other process has stopped')
-  await expect(connectCluster(control)).rejects.toThrow('no broker listens there')
+  await expect(connectCluster(control)).rejects.toThrow('no broker is listening there')
 })

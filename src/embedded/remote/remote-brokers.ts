@@ -46,7 +46,7 @@ export class RemoteBrokers {
     { keepsAlive = true } = {},
   ): Promise<Roots[Type]> {
     const job = { start: type, options: encodeValue(options) }
-    const client = this.#open(job, `the thread of the ${type} has ended`, keepsAlive)
+    const client = this.#open(job, `the ${type}'s thread has exited`, keepsAlive)
     const root = await rootOf(client, type, this.#world.clock)
     const { close } = root
     let closing: Promise<void> | undefined

@@ -6,11 +6,11 @@ import { createTopics } from '../topics.ts'
 import { KEPT, STATE_KINDS } from './kinds.ts'
 import type { ResetTarget } from './reset-target.ts'
 
-/** The options of `reset`. */
+/** Options for `reset`. */
 export interface ResetOptions {
   /**
-   * Whether clients that run must survive the reset. Records are removed, but topics, groups with members,
-   * producers and users stay. Offsets do not begin again at 0. The default is false.
+   * Keeps running clients working across the reset. Records are removed, but topics, groups with members,
+   * producers and users are kept, and offsets do not restart at 0. The default is false.
    */
   keepClients?: boolean
 }

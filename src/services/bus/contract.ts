@@ -16,66 +16,66 @@ export interface BusAccess {
   request<Result = void>(method: string, path: string, body?: object): Promise<Result>
 }
 
-/** A condition for the events of a subscription. It has exactly one of these fields. */
+/** A filter on the events of a subscription. Set exactly one of these fields. */
 export interface FilterCondition {
-  /** Attributes with their values, such as `{ type: 'order.paid' }`. A record's key is `partitionkey`. */
+  /** Attribute values to match, such as `{ type: 'order.paid' }`. A record's key is `partitionkey`. */
   exact?: Record<string, string> | undefined
   prefix?: Record<string, string> | undefined
   suffix?: Record<string, string> | undefined
   all?: FilterCondition[] | undefined
   any?: FilterCondition[] | undefined
   not?: FilterCondition | undefined
-  /** An expression in CEL, such as `data.total > 99`. */
+  /** A CEL expression, such as `data.total > 99`. */
   cel?: string | undefined
 }
 
-/** The options of `subscribe`. A duration is a text such as `100ms`, `5s`, `30m`, `2h` or `1d`. */
+/** Options for `subscribe`. Durations are strings such as `100ms`, `5s`, `30m`, `2h` or `1d`. */
 export interface SubscriptionOptions {
   /** The topics to deliver. They must exist. */
   topics: string[]
-  /** The URL that gets each event with a POST. */
+  /** The URL that receives each event as a POST request. */
   sink: string
-  /** Conditions that an event must all meet, such as `{ prefix: { type: 'order.' } }`. */
+  /** An event must match every filter, such as `{ prefix: { type: 'order.' } }`. */
   filters?: FilterCondition[] | undefined
-  /** The first event: `earliest`, `latest` (the default), or a time such as `2026-03-01T12:00:00Z`. */
+  /** Where to start: `earliest`, `latest` (the default), or a time such as `2026-03-01T12:00:00Z`. */
   from?: string | undefined
-  /** The form of a request. The default is a structured CloudEvent, and `raw` is only the value. */
+  /** The request format. The default is a structured CloudEvent. `raw` sends only the record's value. */
   format?: 'structured' | 'binary' | 'raw' | undefined
-  /** The pauses between the attempts. By default, there are seven, from 5 seconds to 10 hours. */
+  /** The delays between attempts. By default, there are seven, from 5 seconds to 10 hours. */
   retry?: string[] | undefined
-  /** The time for one attempt. The default is `15s`. */
+  /** The timeout for each attempt. The default is `15s`. */
   timeout?: string | undefined
-  /** The maximum number of requests at the same time. The default is 16. */
+  /** The maximum number of concurrent requests. The default is 16. */
   concurrency?: number | undefined
-  /** The maximum number of requests in a second. By default, there is none. */
+  /** The maximum number of requests per second. By default, there is no limit. */
   rate?: number | null | undefined
-  /** Further headers for each request. */
+  /** Additional headers to send with each request. */
   headers?: Record<string, string> | undefined
-  /** With `partition`, an event waits until the one before it in its partition is finished. */
+  /** With `partition`, each event waits until the previous one in its partition is finished. */
   ordering?: 'none' | 'partition' | undefined
-  /** The topic for events that cannot be delivered. The default is `dlq.NAME`, and null drops them. */
+  /** The topic for undeliverable events. The default is `dlq.NAME`. With null, they are dropped. */
   deadLetterTopic?: string | null | undefined
 }
 
-/** The state and the counters of a subscription. */
+/** The state and counters of a subscription. */
 export interface SubscriptionStatus {
-  /** With `circuit-open`, the sink is down. With `blocked`, something else holds up the events. */
+  /** `circuit-open` means that the sink is down, and `blocked` that something else is holding up events. */
   state: 'active' | 'paused' | 'circuit-open' | 'blocked'
-  /** The reason for any state but `active`. */
+  /** The reason for any state other than `active`. */
   reason: string | null
-  /** The id of the broker that delivers. */
+  /** The ID of the broker that delivers the events. */
   broker: number
-  /** The number of records that wait for their first attempt. */
+  /** The number of records waiting for their first attempt. */
   backlog: number
-  /** The number of events that wait for another attempt. */
+  /** The number of events waiting for a retry. */
   retries: number
   oldestEventAgeMs: number | null
   delivered: number
   failedAttempts: number
   deadLetters: number
-  /** The number of events that have failed for good without a dead-letter topic. */
+  /** The number of events that failed permanently and had no dead-letter topic to go to. */
   dropped: number
-  /** The number of records that were deleted before the subscription had read them. */
+  /** The number of records that were deleted before the subscription read them. */
   lost: number
   filterErrors: number
   /** The latest replay or redrive. It is finished when `remaining` is 0. */

@@ -167,7 +167,7 @@ test('a record of another format is reported and stays, and the jobs behind it r
     await Promise.all(numbers(20).map(value => queue.add({ value, delayMs: 0 })))
     await using _worker = await fixture.work()
     await fixture.ran(20)
-    expect(fixture.errors).toEqual([expect.stringMatching(/jobs.schedules-1@\d is skipped: its key is not/)])
+    expect(fixture.errors).toEqual([expect.stringMatching(/skipped jobs.schedules-1@\d: its key is not/)])
   }))
 
 test('the bytes that a worker fetches for a due job do not grow with the jobs that wait', async () => {

@@ -109,8 +109,8 @@ export class JobScheduler {
     const isDenied = isHidden || member?.isDenied
     const isOther = errorCode === ErrorCode.NONE && topicId !== member?.topicId
     if (isHidden && (member || !this.#denied.has(queue))) {
-      const text = `this worker delivers no scheduled jobs: access to ${name} is denied`
-      this.#options.onError(new Error(`${text}. Allow it, or set schedules: false`))
+      const text = `this worker cannot deliver scheduled jobs: access to ${name} is denied`
+      this.#options.onError(new Error(`${text}. Grant access, or set schedules: false`))
     }
     if (member && (isDenied || isOther || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
       await member.close()
@@ -199,7 +199,7 @@ class SchedulerMember {
     for (let times = 0; !this.#loop.isStopped; times++) {
       const error = await options.ensureIsolation()
       if (!error || this.#loop.isStopped) return
-      if (times === 0) this.#report(new Error(`a crash can repeat them: ${error.message}`))
+      if (times === 0) this.#report(new Error(`they may run twice after a crash: ${error.message}`))
       await this.#loop.pause(backoffMs(times, DENIED))
     }
   }
@@ -266,5 +266,5 @@ function explain(error: Error, scheduleTopic: string): string {
   const name = error instanceof KafkaError ? error.error : undefined
   if (name === 'GROUP_AUTHORIZATION_FAILED') return `this user needs READ on the group ${scheduleTopic}`
   if (name !== 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED') return error.message
-  return `this user needs WRITE on the transactional ids that begin with ${scheduleTopic}-`
+  return `this user needs WRITE on transactional ids with the prefix ${scheduleTopic}-`
 }

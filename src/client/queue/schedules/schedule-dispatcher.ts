@@ -151,7 +151,7 @@ export class ScheduleDispatcher {
     const predecessors = ids.flatMap(id => table.findPredecessor(id) ?? [])
     const records = await this.#log.read([...due, ...predecessors])
     if (predecessors.some(({ offset }) => !records.has(offset)))
-      throw this.#log.startOver('a replaced job is gone')
+      throw this.#log.startOver('a replaced job is missing')
     const nowMs = this.#client.clock.wall()
     const deliveries = due.map(job => this.#deliveryOf(job, records.get(job.offset), nowMs))
     const marks = ids.flatMap(id => {
@@ -175,7 +175,7 @@ export class ScheduleDispatcher {
   }
 
   #deliveryOf({ id, at }: WaitingJob, record: BatchRecord | undefined, timestamp: number): OutgoingRecord {
-    if (!record) throw this.#log.startOver(`the job ${id} is gone`)
+    if (!record) throw this.#log.startOver(`job ${id} is missing`)
     const { key, value, headers, partition = -1 } = contentOf(record)
     return {
       key,

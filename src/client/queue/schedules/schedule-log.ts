@@ -80,7 +80,7 @@ export class ScheduleLog {
     this.table = new ScheduleTable()
     this.#lastBatch = undefined
     this.#position = this.#startOffset = 0
-    return new KafkaError('OFFSET_NOT_AVAILABLE', `${this.topic}-${this.partition} is read again: ${reason}`)
+    return new KafkaError('OFFSET_NOT_AVAILABLE', `rereading ${this.topic}-${this.partition}: ${reason}`)
   }
 
   /** Replays every record that was acknowledged before the call. Waits for open transactions to end. */
@@ -92,7 +92,7 @@ export class ScheduleLog {
       await this.poll(CATCH_UP_WAIT_MS)
       if (this.#position > before) movedMs = clock.mono()
       else if (clock.mono() - movedMs > STALL_MS) {
-        const remedy = 'see whether it hangs, with loggerhead transaction find-hanging'
+        const remedy = 'check whether it is hanging with loggerhead transaction find-hanging'
         throw new Error(`a transaction has been open at ${this.#place(before)} for too long: ${remedy}`)
       }
     }
@@ -155,8 +155,9 @@ export class ScheduleLog {
       const event = parseScheduleEvent(record)
       if (event) this.table.apply(event, record.offset, record.timestamp)
     } catch (error) {
-      const text = `${this.#place(record.offset)} is skipped: ${errorMessageOf(error)}`
-      if (!this.#hasReported) this.#unreadable(new Error(`${text}. Further such records are skipped too`))
+      const text = `skipped ${this.#place(record.offset)}: ${errorMessageOf(error)}`
+      if (!this.#hasReported)
+        this.#unreadable(new Error(`${text}. Further unreadable records are skipped silently`))
       this.#hasReported = true
     }
   }
@@ -195,7 +196,7 @@ export class ScheduleLog {
     if (!(outcome instanceof KafkaError)) return { source, fetched: outcome! }
     if (outcome.error !== 'OFFSET_OUT_OF_RANGE') throw outcome
     const [{ start, end }] = (await readBounds(this.#client, [this])) as [OffsetBounds]
-    if (offset >= start) throw this.startOver(`offset ${offset} is beyond its end`)
+    if (offset >= start) throw this.startOver(`offset ${offset} is beyond the end of the partition`)
     const fetched: Fetched = {
       logStartOffset: start,
       highWatermark: end,
@@ -227,7 +228,7 @@ export class ScheduleLog {
     const error = topicErrorOf(topic, response.errorCode || (fetched?.errorCode ?? 0))
     // The leader of a new topic may not know it yet. If it is really gone, the next metadata say so.
     if (error?.error === 'UNKNOWN_TOPIC_ID') return new KafkaError('NOT_LEADER_OR_FOLLOWER', error.message)
-    return error ?? fetched ?? new KafkaError('THROTTLING_QUOTA_EXCEEDED', `a quota delays ${topic}`)
+    return error ?? fetched ?? new KafkaError('THROTTLING_QUOTA_EXCEEDED', `a quota is throttling ${topic}`)
   }
 }
 

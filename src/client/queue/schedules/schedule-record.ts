@@ -86,7 +86,7 @@ export function tombstone(kind: KeyKind, name: VersionName, timestamp: number): 
  */
 export function parseScheduleEvent(record: BatchRecord): ScheduleEvent | undefined {
   const [, kind, version, id] = KEY.exec(String(record.key)) ?? []
-  if (version === undefined || id === undefined) throw new Error('its key is not that of a schedule')
+  if (version === undefined || id === undefined) throw new Error('its key is not a schedule key')
   if (record.value === null) return kind === 'next' ? undefined : { kind: 'removed', id, version }
   if (kind === 'cancel') return { kind, id, version }
   if (kind === 'next') return { kind, id, version, at: requireMs(Number(String(record.value))) }
@@ -107,16 +107,16 @@ export function contentOf(record: BatchRecord) {
 }
 
 function envelopeOf({ headers: [first] }: BatchRecord): Envelope {
-  if (String(first?.key) !== SCHEDULE_HEADER) throw new Error(`it lacks the header ${SCHEDULE_HEADER}`)
+  if (String(first?.key) !== SCHEDULE_HEADER) throw new Error(`the ${SCHEDULE_HEADER} header is missing`)
   const envelope: Envelope = JSON.parse(String(first?.value))
-  if (envelope.format !== FORMAT) throw new Error(`it has the format ${envelope.format}: upgrade loggerhead`)
+  if (envelope.format !== FORMAT) throw new Error(`it uses format ${envelope.format}: upgrade loggerhead`)
   if (envelope.key !== undefined && typeof envelope.key !== 'string')
-    throw new Error('the key of its job is no string')
+    throw new Error('the job key is not a string')
   return envelope
 }
 
 function requireMs(ms: number): number {
-  if (!Number.isSafeInteger(ms)) throw new Error('its time is no whole number')
+  if (!Number.isSafeInteger(ms)) throw new Error('its time is not an integer')
   return ms
 }
 

@@ -75,7 +75,7 @@ async function createScheduleTopic(client: KafkaClient, queue: string): Promise<
     })
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
-    const rights = `this user needs CREATE on it, and DESCRIBE_CONFIGS on ${queue}, whose settings it gets`
+    const rights = `this user needs CREATE on it, and DESCRIBE_CONFIGS on ${queue} to copy its settings`
     const reason = error.error === 'TOPIC_AUTHORIZATION_FAILED' ? rights : error.message
     throw new KafkaError(error.error, `cannot create ${name} for scheduled jobs: ${reason}`)
   }

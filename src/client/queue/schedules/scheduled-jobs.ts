@@ -13,12 +13,15 @@ import { contentOf } from './schedule-record.ts'
 import { byTime, type ScheduleTable, type WaitingJob } from './schedule-table.ts'
 import { findScheduleTopic, SCHEDULE_PARTITIONS, schedulePartitionOf } from './schedule-topic.ts'
 
-/** A job that waits for its time. */
+/** A job that is waiting until it is due. */
 export interface ScheduledJob extends Pick<Job, 'key' | 'value' | 'headers'> {
   readonly id: string
-  /** The time of its next run, in milliseconds since 1970. It is in the past while no worker runs. */
+  /**
+   * The time of the next run, in milliseconds since the Unix epoch. It can be in the past if no worker is
+   * running.
+   */
   readonly at: number
-  /** The pattern of a repeating job. */
+  /** The cron pattern of a repeating job. */
   readonly cron?: string
   /** The time zone of a repeating job. */
   readonly timeZone?: string

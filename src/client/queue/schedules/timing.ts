@@ -3,33 +3,33 @@ import { Cron } from 'croner'
 import { rejectArgument } from '../../../base/arguments.ts'
 import { errorMessageOf } from '../../../base/built-ins.ts'
 
-/** A job that runs once, after a delay. */
+/** Runs a job once, after a delay. */
 export interface DelayedTiming {
-  /** The delay in milliseconds, counted from the call of `add`. */
+  /** The delay in milliseconds, measured from the call to `add`. */
   delayMs: number
-  /** The name for `cancel` and `promote`. It replaces a scheduled job of that id. The default is random. */
+  /** The ID for `cancel` and `promote`. Replaces any scheduled job with this ID. The default is random. */
   id?: string | undefined
 }
 
-/** A job that runs once, at a given time. */
+/** Runs a job once, at a given time. */
 export interface FixedTiming {
-  /** The time, as a `Date` or in milliseconds since 1970. A job whose time has passed is due at once. */
+  /** A `Date`, or milliseconds since the Unix epoch. A time in the past is due immediately. */
   at: Date | number
-  /** The name for `cancel` and `promote`. It replaces a scheduled job of that id. The default is random. */
+  /** The ID for `cancel` and `promote`. Replaces any scheduled job with this ID. The default is random. */
   id?: string | undefined
 }
 
-/** A job that repeats until it is cancelled. */
+/** Runs a job repeatedly until it is cancelled. */
 export interface RepeatingTiming {
-  /** The name for `cancel` and `promote`. Adding it again replaces the job, and does not create another. */
+  /** The ID for `cancel` and `promote`. Adding the same ID again replaces the job. */
   id: string
-  /** A cron pattern such as `'0 9 * * MON'`. With six fields, the first one has the seconds. */
+  /** A cron pattern such as `'0 9 * * MON'`. If it has six fields, the first is the seconds. */
   cron: string
   /** The IANA time zone of the pattern, such as `'Europe/Berlin'`. The default is `'UTC'`. */
   timeZone?: string | undefined
 }
 
-/** The options that make a job a scheduled one. */
+/** The options of `add` that schedule a job. */
 export type Timing = DelayedTiming | FixedTiming | RepeatingTiming
 export type TimingOptions = Partial<DelayedTiming & FixedTiming & Omit<RepeatingTiming, 'id'>>
 export const TIMING_OPTIONS = ['id', 'delayMs', 'at', 'cron', 'timeZone'] as const
@@ -53,7 +53,8 @@ const ID_LENGTH_MAX = 1_000
 export function dueTimeOf(options: TimingOptions, nowMs: number): DueTime | undefined {
   const { id, delayMs, at, cron, timeZone } = options
   const given = (['delayMs', 'at', 'cron'] as const).filter(name => options[name] !== undefined)
-  if (given.length > 1) throw new TypeError(`a job has ${given.join(' and ')}, but may have only one of them`)
+  if (given.length > 1)
+    throw new TypeError(`a job has ${given.join(' and ')}, but only one of them is allowed`)
   if (timeZone !== undefined && cron === undefined) throw new TypeError('timeZone requires cron')
   if (id !== undefined) requireId(id)
   if (cron !== undefined) {
@@ -66,7 +67,7 @@ export function dueTimeOf(options: TimingOptions, nowMs: number): DueTime | unde
       rejectArgument('delayMs', delayMs, `a number of milliseconds from 0 to ${TIME_MAX - nowMs}`)
     return { at: Math.ceil(nowMs + delayMs), repetition: undefined }
   }
-  if (id !== undefined) throw new TypeError('id requires delayMs, at or cron: other jobs have no id')
+  if (id !== undefined) throw new TypeError('id requires delayMs, at or cron: only scheduled jobs have an id')
   return undefined
 }
 

@@ -44,7 +44,7 @@ test('the thread gets only undecided events, and costly ones in several tasks', 
 
 test('an invalid expression is found before the first event', async () => {
   const faultOf = (cel: string) => new EventFilter([{ not: { cel } }], SAME_THREAD).validate()
-  expect(await faultOf('data.a >')).toMatch('no valid CEL')
+  expect(await faultOf('data.a >')).toMatch('not valid CEL')
   expect(await faultOf('total > 1')).toMatch('only data, attributes')
   expect(await faultOf('data.total > 1')).toBeUndefined()
 })

@@ -464,7 +464,7 @@ test('records with a schema are sent, searched, edited and imported as JSON', ()
       })
       await expect(unfit).rejects.toMatchObject({
         status: 400,
-        message: expect.stringContaining('does not fit its schema 1'),
+        message: expect.stringContaining('does not match schema 1'),
       })
     },
     { settings: { 'loggerhead.schemas.listeners': 'http://broker-1:8081' } },
