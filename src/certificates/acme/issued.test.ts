@@ -38,7 +38,10 @@ test.each<[string, Partial<typeof good>]>([
     { chain: certificate + CertificateAuthority.create('root', NOW, random).certificate },
   ],
   ['a signature in its chain is invalid', { chain: forged() + authority }],
-  ['it lacks c.example, *.a.example, ::1', { names: ['a.example', 'c.example', '*.a.example', '::1'] }],
+  [
+    'it does not cover c.example, *.a.example, ::1',
+    { names: ['a.example', 'c.example', '*.a.example', '::1'] },
+  ],
   ["expired at 2030-01-03T00:00:00.000Z, and this broker's clock shows 2030-01-04", { now: NOW + 72 * HOUR }],
   ['is not valid before 2029-12-31T23:00:00.000Z', { now: NOW - 26 * HOUR }],
 ])('a chain is refused: %s', (fault, change) => {

@@ -107,6 +107,6 @@ test.each(CHANGES.filter(change => 'value' in change))('a tombstone removes a $t
 test('an unknown type or version is refused, and so is a tombstone of what is never removed', () => {
   const { key } = encodeMetadataChange({ type: 'producerIds', nextProducerId: 1 })
   expect(() => decodeMetadataChange(Buffer.of(0, 99), null)).toThrow('contains records of type 99')
-  expect(() => decodeMetadataChange(key, Buffer.of(0, 1))).toThrow('has version 1 of records of type 3')
+  expect(() => decodeMetadataChange(key, Buffer.of(0, 1))).toThrow('contains version 1 of records of type 3')
   expect(() => decodeMetadataChange(key, null)).toThrow('nextProducerId')
 })
