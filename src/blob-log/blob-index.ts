@@ -408,7 +408,7 @@ export class IndexView implements BlobQueryView {
   }
 
   #requireOpen(): void {
-    if (this.#isReleased) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
+    if (this.#isReleased) throw new KafkaError('REQUEST_TIMED_OUT', 'the read view has expired')
   }
 }
 

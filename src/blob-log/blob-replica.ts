@@ -135,7 +135,7 @@ export class BlobReplica {
   #readerOf(view: IndexView): AnyReader {
     const read: AnyReader['read'] = (name, input, signal) => {
       const run = async () => {
-        if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has gone')
+        if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has disconnected')
         this.#requireWhole(name)
         return find<BlobQueryView>(this.#machine.queries, name)(view, input as never)
       }
@@ -153,7 +153,6 @@ function find<Source>(
   table: Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>,
   name: string,
 ) {
-  if (!Object.hasOwn(table, name))
-    throw new KafkaError('UNSUPPORTED_VERSION', `there is no operation ${name}`)
+  if (!Object.hasOwn(table, name)) throw new KafkaError('UNSUPPORTED_VERSION', `unknown operation ${name}`)
   return table[name]!
 }

@@ -38,7 +38,7 @@ const UNAPPLIED_BYTES_MAX = 8 << 20
 const UNAPPLIED_RECORDS_MAX = 4_096
 /** A leader whose followers answer, but store nothing, keeps its office and commits nothing. */
 const TIMEOUT_MS = 10_000
-const timedOut = () => new KafkaError('REQUEST_TIMED_OUT', 'the replicas store nothing')
+const timedOut = () => new KafkaError('REQUEST_TIMED_OUT', 'the replicas did not store the write in time')
 
 /** The free space of the disk on which a log is. */
 export interface BlobDiskSpace {

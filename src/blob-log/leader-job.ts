@@ -24,7 +24,7 @@ interface SweptMachine extends BlobMachine {
 
 /** Repeats the command `sweep` until no garbage is left. A short delay lets one step take many deletions. */
 export const sweepJob: LeaderJob<SweptMachine> = {
-  name: 'the sweep of garbage',
+  name: 'garbage collection',
   delayAfter: key => (hasLetter(key, 'g') ? SWEEP_DELAY_MS : undefined),
   run: async log => ((await log.write('sweep', {})).isDone ? undefined : 0),
 }
@@ -37,7 +37,7 @@ export function runLeaderJob<Machine extends BlobMachine>(
   const { log, tasks, signal, logger } = leadership
   const onFailure = (error: unknown) => {
     const fields = { event: 'blob-upkeep-failed', topic: log.topic, error: String(error) }
-    logger.limited(`upkeep ${job.name}`, fields, `${job.name} of ${log.topic} will be tried again`)
+    logger.limited(`upkeep ${job.name}`, fields, `${job.name} of ${log.topic} will be retried`)
   }
   const task = tasks.start('blob-upkeep', { signal, onFailure }, () => job.run(log, signal))
   leadership.watch(key => task.schedule(job.delayAfter(key) ?? Infinity))

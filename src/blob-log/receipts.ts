@@ -66,7 +66,8 @@ export async function decideOnce(
   const key = Buffer.from(PREFIX + slot)
   const last = await readJson<Receipt>(transaction, key)
   if (last?.sequence === sequence) return last.refusal ? new CommandError(...last.refusal) : last.output
-  if (last && last.sequence > sequence) throw new KafkaError('REQUEST_TIMED_OUT', 'its sender has gone on')
+  if (last && last.sequence > sequence)
+    throw new KafkaError('REQUEST_TIMED_OUT', 'the sender has already issued a later request')
   const output = await decide()
   const outcome =
     output instanceof CommandError ? { refusal: [output.code, output.message, output.details] } : { output }

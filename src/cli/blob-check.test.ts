@@ -119,6 +119,6 @@ test('check finds the blocks and snapshots of a volume that its header contradic
     'volume db: the header lacks the snapshot monday',
     'volume db: block 1 is newer than the header',
     'volume db: block 2 has 100 bytes',
-    'volume db: block 2 is after the end',
+    'volume db: block 2 is beyond the end',
   ])
 })

@@ -89,7 +89,7 @@ test('a value that cannot be decoded is named, with the reason', { tags: 'system
     plain: 'has no schema id',
     [`${tagged(9, 1)}`]:
       'has the schema 9, which is not registered: a client may have cached it before a reset',
-    [`${tagged(1, 2, 2)}`]: 'does not fit its schema 1: ',
+    [`${tagged(1, 2, 2)}`]: 'does not match its schema 1: ',
   }
   for (const [value, reason] of Object.entries(reasons)) {
     const { offset } = await broker.produce('orders', { value })

@@ -59,7 +59,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
   for (const hasIndexes of type === 'PROTOBUF' ? [true, false] : [false]) {
     try {
       const prefix = readIndexes(header ?? bytes, hasIndexes)
-      if (!prefix) throw new SchemaError('the indexes of its message are malformed')
+      if (!prefix) throw new SchemaError('its message indexes are malformed')
       const payload = header ? bytes : bytes.subarray(prefix.end)
       return schema[as](payload, prefix.indexes, budget, style) as ReturnType<Schema[As]>
     } catch (error) {
@@ -67,7 +67,7 @@ export function decodeTagged<As extends 'decode' | 'toJson'>(
       fault ??= error.message
     }
   }
-  throw new SchemaError(`does not fit its schema ${id}: ${fault}`)
+  throw new SchemaError(`does not match its schema ${id}: ${fault}`)
 }
 
 export class SchemaRecordDecoder {

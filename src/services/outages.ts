@@ -112,7 +112,7 @@ export class Outages implements OutageControl {
     if (!broker[action]) return `this system cannot ${action} a process`
     if (!ACTIONS[state].includes(action)) return `cannot ${action} broker ${nodeId}, because it is ${state}`
     const isLast = state === 'running' && this.#brokers().filter(one => one.state === 'running').length === 1
-    return isLast ? `broker ${nodeId} is the last one that runs: bring another one back first` : undefined
+    return isLast ? `broker ${nodeId} is the last one running: bring another one back first` : undefined
   }
 
   #find(nodeId: number): ControlledBroker | undefined {

@@ -37,7 +37,7 @@ test('a user with few rights resets their group after a preview, but cannot dele
   await button('Delete group').click()
   await page.getByLabel('Type billing to confirm').fill('billing')
   await button('Delete').click()
-  await page.getByText('ann needs the right DELETE on the group billing').waitFor()
+  await page.getByText('ann needs the permission DELETE on the group billing').waitFor()
 })
 
 test('hostile names of groups and clients stay text, and such a group can be deleted', async ({ site }) => {

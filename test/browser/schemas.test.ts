@@ -71,7 +71,7 @@ test('a user with few rights sees only some subjects, and hostile ones do no har
   await button(page, 'Settings').click()
   await page.getByLabel('Compatibility').selectOption('NONE')
   await button(page, 'Save').click()
-  await page.getByText('the user ann needs the right ALTER_CONFIGS').waitFor()
+  await page.getByText('the user ann needs the permission ALTER_CONFIGS').waitFor()
   await page.goto(`${broker.consoleUrl}/#/subject?name=salaries-value`)
   await page.getByText('Access denied').waitFor()
 })

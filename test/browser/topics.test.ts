@@ -57,5 +57,5 @@ test('the overview shows a user with few rights their topics, and a broker that 
   await page.getByRole('link', { name: 'orders' }).click()
   await page.getByRole('button', { name: 'Add partitions' }).click()
   await page.getByRole('button', { name: 'Add', exact: true }).click()
-  await page.getByText('ann needs the right ALTER on the topic orders').waitFor()
+  await page.getByText('ann needs the permission ALTER on the topic orders').waitFor()
 })

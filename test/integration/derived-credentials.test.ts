@@ -143,7 +143,7 @@ test.each(['Kafka', 'etcd'] as const)(
       expect(await statusesOf(fixture, logins)).toEqual([401, 401])
       expect((await fixture.fetch(`GET /events/v1/topics/t/stream?ticket=${ticket}`)).status).toBe(401)
       await cluster.pause(5_000)
-      expect(JSON.stringify(await mirror())).toContain('the user ann does not exist any more')
+      expect(JSON.stringify(await mirror())).toContain('the user ann no longer exists')
     }),
 )
 

@@ -68,7 +68,7 @@ test("nbds:// demands STARTTLS, and the access rules then apply to the certifica
 
   await nobody.secure()
   expect(await outcomeOf(nobody.client.go('db'))).toMatch(
-    /^ERR_POLICY the user ANONYMOUS needs the right READ/,
+    /^ERR_POLICY the user ANONYMOUS needs the permission READ/,
   )
   await alice.secure(certificateText('alice.pem'))
   expect(await outcomeOf(alice.client.option(NbdOption.STARTTLS))).toMatch(/^ERR_INVALID/)

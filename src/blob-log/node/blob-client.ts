@@ -97,7 +97,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     } as const
     return retryAtLeader(clock, policy, () => this.#askLeader(blobMethods.write, command)).catch(error => {
       throw isTransient(error)
-        ? new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} has told the outcome`)
+        ? new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} reported the outcome`)
         : error
     })
   }
@@ -216,7 +216,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     const leaderId = cluster.leaders.leaderOf({ topicId: this.id, index: 0 })
     if (leaderId >= 0) return leaderId
     if (cluster.metadata.findTopicById(this.id)) throw new NotAppliedError()
-    throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} is deleted`)
+    throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} has been deleted`)
   }
 
   #retry<Output>(attempt: () => Promise<unknown>, idempotency: Idempotency = 'read-only'): Promise<Output> {

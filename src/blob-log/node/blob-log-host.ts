@@ -119,7 +119,7 @@ export class BlobLogHost {
     const catchUp = () =>
       cluster.metadataReadIndex().catch(error => {
         throw error instanceof KafkaError
-          ? new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
+          ? new KafkaError('REQUEST_TIMED_OUT', 'the controller did not respond')
           : error
       })
     return {
@@ -187,7 +187,7 @@ export class BlobLogHost {
    */
   #findFullFollowers({ replica: { voters } }: Partition): string | undefined {
     const full = voters.members.map(nodeOf).filter(nodeId => this.#isFullPeer(nodeId))
-    return 2 * full.length >= voters.members.length ? `the disks of the brokers ${full} are full` : undefined
+    return 2 * full.length >= voters.members.length ? `the disks of brokers ${full} are full` : undefined
   }
 
   #isFullPeer(nodeId: number): boolean {

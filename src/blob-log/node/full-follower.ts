@@ -49,7 +49,8 @@ export class FullFollower {
       logger.limited(
         `refill-failed ${log.folder}`,
         { event: 'refill-failed', partition: log.folder, error: String(error) },
-        `${log.path} has fallen behind on a full disk, and making room will be tried again: ${error}`,
+        `${log.path} has fallen behind on a full disk, and freeing space failed and will be retried: ` +
+          `${error}`,
       )
     }
   }
@@ -64,7 +65,7 @@ export class FullFollower {
     if (hasBroken) await directory.removeBroken(topicId => topicId.equals(log.identity.topicId))
     else cluster.lostReplicas?.replaceDamaged(this.#partition, { keepsFolder: false })
     const remedy = hasBroken
-      ? 'gets the room of its damaged copy'
+      ? 'reclaims the space of its corrupt copy'
       : 'is replaced with the smaller log of its leader'
     logger.limited(
       `refill ${log.folder} ${hasBroken}`,

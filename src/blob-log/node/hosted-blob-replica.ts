@@ -95,7 +95,7 @@ export class HostedBlobReplica implements StateMachine {
   read({ name, input, reader }: BlobOperation): Promise<unknown> {
     if (reader === undefined) return this.replica.read(name, input)
     const known = this.#readers.get(reader)
-    if (!known) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
+    if (!known) throw new KafkaError('REQUEST_TIMED_OUT', 'the read view has expired')
     return this.#keep(reader, known.reader).read(name, input)
   }
 

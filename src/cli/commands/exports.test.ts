@@ -100,13 +100,13 @@ test('errors name the value and the remedy, and leave no volume', async () => {
   const { cli, run } = await open()
   await run('volume create db --size 1M')
   for (const [line, code, text] of [
-    ['create db --size 1M', 1, 'the volume exists'],
+    ['create db --size 1M', 1, 'the volume already exists'],
     ['create a --size big', 2, '--size big: must be'],
-    ['create a --size 1000', 1, '1000 bytes are no multiple of 512'],
-    ['create a@b --size 1M', 1, "'a@b' is no name"],
-    ['create a --size 1M --allow 10.0.0.0/33', 1, "'10.0.0.0/33' is no IP address"],
+    ['create a --size 1000', 1, '1000 bytes is not a multiple of 512'],
+    ['create a@b --size 1M', 1, "'a@b' is not a valid name"],
+    ['create a --size 1M --allow 10.0.0.0/33', 1, "'10.0.0.0/33' is not an IP address"],
     ['create a --size 1M --allow ::1 --allow 0::1:ro', 1, 'twice'],
-    ['create a --size 1M --allow ::1:root', 1, 'root means nothing'],
+    ['create a --size 1M --allow ::1:root', 1, 'root does not apply'],
     ['resize db 4K', 1, 'cannot shrink'],
     ['allow db', 2, '--allow'],
     ['rollback db never', 1, 'there is no snapshot never'],

@@ -64,12 +64,12 @@ test('restores with the settings of a broker that requires a login', { tags: 'sy
 test('refuses a file that is damaged, has no checksum, or belongs to something else', async () => {
   const damaged = Buffer.from(saved)
   damaged[9_000]! ^= 1
-  expect((await restore(damaged)).notes).toEqual([expect.stringContaining('checksum is wrong')])
+  expect((await restore(damaged)).notes).toEqual([expect.stringContaining('checksum does not match')])
   const plain = saved.subarray(0, -32)
   expect((await restore(plain)).notes).toEqual([expect.stringContaining('--skip-hash-check')])
   expect((await restore(plain, '--skip-hash-check', '--replace')).code).toBe(0)
   expect((await restore(Buffer.from('hello'), '--skip-hash-check')).notes).toEqual([
-    expect.stringContaining('does not begin like'),
+    expect.stringContaining('does not start with the header'),
   ])
 }, 60_000)
 

@@ -112,9 +112,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     expect(await run('schema config a --reset')).toEqual(['compatibilityLevel FULL'])
     await run('schema mode READONLY', 'schema mode a READWRITE', 'schema create a ./two.avsc')
     expect(await run('schema mode a --reset')).toEqual(['mode READONLY'])
-    expect(await cli('schema create a ./bad.avsc')).toMatchObject(
-      failure('bad.avsc: a has the mode READONLY'),
-    )
+    expect(await cli('schema create a ./bad.avsc')).toMatchObject(failure('bad.avsc: a is in mode READONLY'))
   })
 
   test('says so if a subject or a setting may be misspelled', async () => {
@@ -267,7 +265,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     const { cli } = await openRegistry()
     const stopped = await cli('schema import -', { input: input.replace('"JSON"', '"XML"') })
     for (const subject of ['next', ':.lab:next'])
-      expect(await cli(`schema create ${subject} ./bad.avsc`)).toMatchObject(failure('has the mode IMPORT'))
+      expect(await cli(`schema create ${subject} ./bad.avsc`)).toMatchObject(failure('is in mode IMPORT'))
     expect(stopped).toMatchObject(failure('until then, IMPORT mode'))
   })
 
@@ -456,7 +454,7 @@ describe('produce and consume', { tags: 'system' }, () => {
       lines: [],
     })
     expect(await cli('consume orders -o 1:2 --decode')).toMatchObject(
-      failure('the value at offset 1 of orders-0 does not fit its schema 1'),
+      failure('the value at offset 1 of orders-0 does not match its schema 1'),
     )
   })
 })

@@ -178,7 +178,7 @@ test('the last node keeps running, even if two actions wait at the same time', a
   await Promise.all([act('freeze', 2, 300), act('freeze', 3, 300)])
   await clock.advance(300)
   expect(await states()).toEqual(['frozen', 'frozen', 'running'])
-  await expect(act('kill', 3)).rejects.toThrow('broker 3 is the last one that runs')
+  await expect(act('kill', 3)).rejects.toThrow('broker 3 is the last one running')
   await expect(act('start', 1)).rejects.toThrow('cannot start broker 1, because it is frozen')
 })
 

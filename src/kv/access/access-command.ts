@@ -180,7 +180,7 @@ class Decision {
     if (key.length === 0 || (rangeEnd.length > 0 && !isOpenEnded && key.compare(rangeEnd) >= 0))
       throw new KvError('INVALID_ACCESS_CHANGE')
     const others = this.#permissionsOf(role).filter(one => !isSameRange(one, granted))
-    requireRoom('permissions of a role', others.length, '')
+    requireRoom('permissions in this role', others.length, '')
     if (others.length === this.#permissionsOf(role).length)
       this.#requireRoomForGrant(key.length + rangeEnd.length)
     const value = [...others, granted].sort((a, b) => a.key.compare(b.key))
@@ -213,7 +213,7 @@ class Decision {
     if (bytes > GRANTS_BYTES_MAX)
       throw new KvError(
         'ACCESS_NOT_CHANGED',
-        `all granted roles and permissions may take ${GRANTS_BYTES_MAX} bytes: revoke some`,
+        `granted roles and permissions are limited to ${GRANTS_BYTES_MAX} bytes in total: revoke some`,
       )
   }
 
@@ -238,9 +238,9 @@ class Decision {
 /** Throws if there are too many users or roles for another one, or if its name is too long. */
 function requireRoom(what: string, count: number, name: string): void {
   if (count >= COUNT_MAX)
-    throw new KvError('ACCESS_NOT_CHANGED', `there are ${COUNT_MAX} ${what} already, which is the limit`)
+    throw new KvError('ACCESS_NOT_CHANGED', `the limit of ${COUNT_MAX} ${what} has been reached`)
   if (name.length > NAME_LENGTH_MAX)
-    throw new KvError('ACCESS_NOT_CHANGED', `a name has at most ${NAME_LENGTH_MAX} characters`)
+    throw new KvError('ACCESS_NOT_CHANGED', `a name is limited to ${NAME_LENGTH_MAX} characters`)
 }
 
 type KeyRange = Pick<KvPermission, 'key' | 'rangeEnd'>

@@ -52,7 +52,7 @@ export class BoltFile {
     const meta = await findMeta(file)
     const bolt = new BoltFile(file, meta)
     const size = await file.size()
-    if (bolt.size > size) throw new CorruptionError(file.path, size, `it should have ${bolt.size} bytes`)
+    if (bolt.size > size) throw new CorruptionError(file.path, size, `its size should be ${bolt.size} bytes`)
     for await (const entries of bolt.#leavesFrom(meta.root, new Uint8Array(meta.pages)))
       for (const { key, value, isBucket } of entries) if (isBucket) bolt.#buckets.set(key.toString(), value)
     return bolt
@@ -108,7 +108,7 @@ export class BoltFile {
     const first = await readAt(this.#file, id * pageBytes, pageBytes)
     const end = id + first.readUInt32LE(12) + 1
     if (first.readBigUInt64LE(0) !== BigInt(id)) throw this.#damaged(id, 'has the id of another page')
-    if (end > pages) throw this.#damaged(id, 'continues after the end of the file')
+    if (end > pages) throw this.#damaged(id, 'extends beyond the end of the file')
     if (seen.subarray(id, end).includes(1)) throw this.#damaged(id, 'is used twice')
     seen.fill(1, id, end)
     return end === id + 1 ? first : readAt(this.#file, id * pageBytes, (end - id) * pageBytes)
@@ -154,7 +154,7 @@ async function findMeta(file: File): Promise<Meta> {
     const found = await readMeta(file, pageBytes)
     if (found?.pageBytes === pageBytes) return found
   }
-  throw new CorruptionError(file.path, 0, 'it does not begin like a database of etcd')
+  throw new CorruptionError(file.path, 0, 'it does not start with the header of an etcd database')
 }
 
 async function readMeta(file: File, position: number): Promise<Meta | undefined> {

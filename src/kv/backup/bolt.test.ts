@@ -98,7 +98,7 @@ test('refuses to write other entries than those of the layout', async () => {
 describe('a damaged file', () => {
   test('is refused if it has no valid first page', async () => {
     await expect(read(Buffer.alloc(0))).rejects.toThrow(CorruptionError)
-    await expect(read(Buffer.from('hello'.repeat(5_000)))).rejects.toThrow('does not begin like')
+    await expect(read(Buffer.from('hello'.repeat(5_000)))).rejects.toThrow('does not start with the header')
   })
 
   test('is read if one of the first two pages is valid', async () => {

@@ -61,7 +61,7 @@ export function encodeEtcdChange(change: StoredChange): BoltEntry {
 
 export function decodeRevision(key: Buffer, file: string): ChangeRevision {
   if (key.length < PLACE_BYTES || key[8] !== SEPARATOR)
-    throw new CorruptionError(file, 0, `${key.toString('hex')} is no revision`)
+    throw new CorruptionError(file, 0, `${key.toString('hex')} is not a revision`)
   return { modRevision: readStoredInt64(key, 0, file), change: readStoredInt64(key, 9, file) }
 }
 

@@ -32,7 +32,8 @@ export async function verifyChecksum(file: File): Promise<boolean> {
   }
   const checksum = Buffer.alloc(CHECKSUM_BYTES)
   await file.read(end, checksum)
-  if (!hash.digest().equals(checksum)) throw new CorruptionError(file.path, end, 'its checksum is wrong')
+  if (!hash.digest().equals(checksum))
+    throw new CorruptionError(file.path, end, 'its checksum does not match')
   return true
 }
 
@@ -60,7 +61,7 @@ export class SnapshotReader {
   static async open(file: File): Promise<SnapshotReader> {
     const bolt = await BoltFile.open(file)
     if (!bolt.buckets.includes(EtcdBucket.KEY))
-      throw new CorruptionError(file.path, 0, 'it has no keys of etcd')
+      throw new CorruptionError(file.path, 0, 'it contains no etcd keys')
     // A compaction that has only begun is as good as finished: nobody can read what it removes.
     let compactedRevision = 0
     for await (const entries of bolt.entriesOf(EtcdBucket.META))

@@ -193,7 +193,7 @@ test('tells a wrong checksum from a missing one', async () => {
   const file = await save(await openStore())
   expect(await verifyChecksum(file)).toBe(false)
   await file.write(await file.size(), [Buffer.alloc(32)])
-  await expect(verifyChecksum(file)).rejects.toThrow('checksum is wrong')
+  await expect(verifyChecksum(file)).rejects.toThrow('checksum does not match')
 })
 
 test.each([10, 40])('a snapshot of %i large values lets others run after about a megabyte', async count => {

@@ -93,7 +93,7 @@ export function requireCurrentRules(level: number): void {
   if (level >= TRANSACTION_RULES_LEVEL) return
   const remedy =
     'run loggerhead kv snapshot save with the previous version, and restore it into a new cluster'
-  throw new Error(`its log has a transaction that is too old for this version to apply; ${remedy}`)
+  throw new Error(`its log contains a transaction that is too old for this version to apply; ${remedy}`)
 }
 
 /** Throws if this build does not know the command. */
@@ -101,9 +101,11 @@ export function decodeCommand(bytes: Buffer): KvCommand {
   try {
     const command = decodeKnown(KvCommand, bytes)
     if (command.level <= NEWEST_LEVEL) return command
-    throw new DecodeError('command', `it needs feature level ${command.level}`, 0)
+    throw new DecodeError('command', `it requires feature level ${command.level}`, 0)
   } catch (cause) {
-    const remedy = 'start the version of Loggerhead that the other brokers have, or a newer one'
-    throw new Error(`its log has a command that this version does not know (${cause}); ${remedy}`, { cause })
+    const remedy = 'run the same version of Loggerhead as the other brokers, or a newer one'
+    throw new Error(`its log contains a command that this version does not recognize (${cause}); ${remedy}`, {
+      cause,
+    })
   }
 }

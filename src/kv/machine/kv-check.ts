@@ -77,7 +77,7 @@ async function checkLatest({ engine, report, first, last, span }: Check): Promis
   for await (const versions of new LatestView(engine).scan(span)) {
     for (const version of versions) {
       const { key, modRevision, lease } = version
-      if (modRevision > last) report(`${nameOf(key)} has revision ${modRevision}, which is to come`)
+      if (modRevision > last) report(`${nameOf(key)} has revision ${modRevision}, which is in the future`)
       const change = modRevision >= first && (await engine.get(eventKey(version)))
       if (change === undefined || (change && !change.equals(Buffer.concat([Buffer.of(EventType.PUT), key]))))
         report(`${nameOf(key)} is not among the changes of revision ${modRevision}`)
@@ -122,7 +122,7 @@ async function checkLeased({ engine, report }: Check): Promise<void> {
       const latest = await engine.get(latestKey(key))
       const lease = leaseOfKey(engineKey)
       if (!latest || decodeVersion(key, latest).lease !== lease)
-        report(`the lease ${lease.toString(16)} has ${nameOf(key)}, which does not end with it`)
+        report(`the lease ${lease.toString(16)} lists ${nameOf(key)}, which is not attached to it`)
     }
   }
 }

@@ -156,7 +156,7 @@ export class ClusterKvAccounts implements KvAccounts {
 
   recordDenial(user: string | undefined): void {
     const fields = { event: 'access-denied', user: user ?? null, service: 'kv' }
-    const text = 'a client of the key-value store was refused what it has no right to'
+    const text = 'a client of the key-value store was denied access'
     this.#options.logger.limited(`kv-denied ${user}`, fields, text)
   }
 

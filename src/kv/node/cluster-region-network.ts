@@ -141,7 +141,8 @@ export class ClusterRegionNetwork implements RegionNetwork {
       if (obstacle)
         throw new KvError(
           'REGION_NOT_MOVED',
-          `${obstacle}; the move has begun, and goes on when it can, unless another one replaces it`,
+          `${obstacle}; the move has started and will resume when possible, unless another move ` +
+            'replaces it',
         )
       const { topic, index } = this.#partitionOf(region)
       return !topic?.partitions[index]?.wanted.length
@@ -169,7 +170,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
     const options = { timeoutMs: CONTROLLER_MS, searchMs: CONTROLLER_MS, signal: this.#signal }
     return this.#cluster.leaders
       .callController(placeMethod, { region, brokerIds }, options)
-      .catch(() => 'the controller does not answer; try again')
+      .catch(() => 'the controller is not responding; try again')
   }
 
   async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {

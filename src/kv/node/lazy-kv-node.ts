@@ -13,8 +13,10 @@ import type { KvNode } from './kv-node.ts'
 import type { KvNodeOptions } from './kv-node-options.ts'
 import type { LocalKvNode } from './local-kv-node.ts'
 
-const HAS_REGIONS = 'the key-value store has regions; first join them with loggerhead kv region merge'
-const IS_THE_STORE = `the key-value store would repeat its revisions; to empty it, run loggerhead kv del '' --prefix`
+const HAS_REGIONS =
+  'the key-value store has several regions; first merge them with loggerhead kv region merge'
+const IS_THE_STORE =
+  "the key-value store would reuse its revisions; to empty it, run loggerhead kv del '' --prefix"
 
 export class LazyKvNode {
   readonly #options: KvNodeOptions
@@ -89,7 +91,7 @@ export class LazyKvNode {
 
   #load(): Promise<LocalKvNode> {
     this.#loading ??= import('./local-kv-node.ts').then(({ LocalKvNode }) => {
-      if (this.#isClosed) throw new Error('the broker stops')
+      if (this.#isClosed) throw new Error('the broker is shutting down')
       this.#running = new LocalKvNode(this.#options)
       return this.#running
     })

@@ -212,7 +212,7 @@ export class LocalKvNode implements KvNode {
   }
 
   async #openRegion(): Promise<OpenStore> {
-    if (this.#closing.signal.aborted) throw new Error('the broker stops')
+    if (this.#closing.signal.aborted) throw new Error('the broker is shutting down')
     const { cluster, config, internalTopics } = this.#options
     const partition = cluster.partitions.require(KV_TOPIC, 0)
     this.#partition = partition
@@ -323,7 +323,7 @@ export class LocalKvNode implements KvNode {
   async #discardEngine(partition: Partition, damage: Error): Promise<void> {
     const { directories, logger } = this.#options
     for await (const _ of readCommittedRecords(partition, 0)); // this verifies the checksums
-    const text = 'the state of the key-value store is damaged, and is built again from its log'
+    const text = 'the state of the key-value store is corrupt and is being rebuilt from its log'
     logger.warn({ event: 'kv-rebuilt', error: damage.message }, text)
     await diskOf(directories, partition.log.root).removeDirectory(folderOf(partition))
     this.#damage = undefined

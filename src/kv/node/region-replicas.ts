@@ -177,7 +177,7 @@ export class RegionReplicas {
       // If a log is damaged too, the engine may be all that is left. Reading verifies the checksums.
       for (const partition of cluster.partitions.ofTopic(KV_REGIONS_TOPIC))
         if (partition.log.root === root) for await (const _ of readCommittedRecords(partition, 0));
-      const text = 'the state of the key-value store is damaged, and is built again from its log'
+      const text = 'the state of the key-value store is corrupt and is being rebuilt from its log'
       logger.warn({ event: 'kv-rebuilt', error: `${folder} is damaged` }, text)
       await disk.removeDirectory(folder)
       this.#damaged.delete(root)

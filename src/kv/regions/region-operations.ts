@@ -73,7 +73,7 @@ export class RegionOperations {
     const isSplit = commits.router.generation > 0
     return pieces.map(({ region: id, span }) => {
       const report = reports.get(id)
-      const problem = report ? findMismatch(report.owned, span) : 'its leader does not answer'
+      const problem = report ? findMismatch(report.owned, span) : 'its leader is not responding'
       return {
         id,
         from: span.from,
@@ -120,8 +120,9 @@ export class RegionOperations {
   merge(one: number, other: number): Promise<number> {
     return this.#run('merge', async map => {
       const [left, right] = [indexOf(map, one), indexOf(map, other)].sort((a, b) => a - b)
-      if (one === other) throw new KvError('REGIONS_APART', `region ${one} is named twice`)
-      if (right! - left! !== 1) throw new KvError('REGIONS_APART', `regions ${one} and ${other} are not`)
+      if (one === other) throw new KvError('REGIONS_APART', `region ${one} is listed twice`)
+      if (right! - left! !== 1)
+        throw new KvError('REGIONS_APART', `regions ${one} and ${other} are not adjacent`)
       const { region: giver, span } = map.pieces[right!]!
       return { span, giver, receiver: map.pieces[left!]!.region }
     })
@@ -136,7 +137,7 @@ export class RegionOperations {
     if (region === ROOT_REGION)
       throw new KvError('REGION_NOT_MOVED', 'region 0 has a replica on every broker')
     if (new Set(brokerIds).size < brokerIds.length)
-      throw new KvError('REGION_NOT_MOVED', 'a broker is named twice')
+      throw new KvError('REGION_NOT_MOVED', 'a broker is listed twice')
     await this.#options.network.move(region, brokerIds)
   }
 
@@ -163,7 +164,7 @@ export class RegionOperations {
         this.migrations[kind]++
         logger.info(
           { event: 'kv-handed-over', kind, from: giver, to: receiver },
-          `region ${receiver} has got keys of region ${giver}`,
+          `region ${receiver} has taken over keys from region ${giver}`,
         )
         await this.#currentMap().catch(() => {}) // so that this broker routes by the new map at once
         return receiver
@@ -210,5 +211,8 @@ export function findMismatch(owned: KvSpan | undefined, mapped: KvSpan | undefin
     span
       ? `the keys from ${quoted(span.from)} ${span.to?.length ? `to ${quoted(span.to)}` : 'on'}`
       : 'no keys'
-  return `it owns ${textOf(owned)}, but the map says ${textOf(mapped)}: a hand-over is under way, or a forced recovery has lost one`
+  return (
+    `it owns ${textOf(owned)}, but the map assigns it ${textOf(mapped)}: a handover is in progress, or a ` +
+    'forced recovery has lost one'
+  )
 }

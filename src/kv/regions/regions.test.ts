@@ -155,7 +155,7 @@ test('a region without a majority stops its own keys and watches, and no others'
     await expect(store.put({ key: b('x') })).rejects.toMatchObject({ error: 'NO_LEADER' })
     expect((await store.regions.list()).map(({ problem }) => problem)).toEqual([
       undefined,
-      'its leader does not answer',
+      'its leader is not responding',
     ])
     await expect(store.regions.move(region, [1, 5])).rejects.toThrow('broker 5 is down')
     await expect(store.regions.move(region, [1, 2])).rejects.toThrow('start a majority of its brokers')

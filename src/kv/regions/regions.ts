@@ -242,7 +242,7 @@ export class Regions {
       await ('split' in step ? this.admin.split(step.split) : this.admin.merge(...step.merge))
     } catch (error) {
       if (!(error instanceof KvError)) throw error
-      const text = `the regions of the key-value store stay as they are for now: ${error.message}`
+      const text = `the regions of the key-value store are left unchanged for now: ${error.message}`
       logger.limited('kv-policy', { event: 'kv-not-handed-over', error: error.message }, text)
     } finally {
       for (const region of changed) this.#policy.forget(region)

@@ -63,7 +63,7 @@ export class LogTrimmer {
     this.#running = this.#run()
       .catch(error => {
         if (this.#isClosed || !log.isLeading) return
-        const text = `the log of the key-value store cannot be shortened now: ${String(error)}`
+        const text = `the log of the key-value store cannot be trimmed now: ${String(error)}`
         logger.warn({ event: 'kv-not-trimmed', error: String(error) }, text)
         this.#retry = clock.after(RETRY_MS, () => (this.#retry = undefined), 'kv-trim')
       })
@@ -75,7 +75,7 @@ export class LogTrimmer {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#retry?.cancel()
-    this.#closing.reject(new Error('the broker stops'))
+    this.#closing.reject(new Error('the broker is shutting down'))
     await this.#running
   }
 
@@ -96,7 +96,7 @@ export class LogTrimmer {
       return state.appliedEnd
     })
     await log.trim(end)
-    const text = 'the log of the key-value store was shortened'
+    const text = 'the log of the key-value store was trimmed'
     logger.debug({ event: 'kv-trimmed', offset: end, checkpointBytes: machine.checkpointBytes }, text)
   }
 }

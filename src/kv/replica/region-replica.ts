@@ -220,7 +220,9 @@ export class RegionReplica {
     // After an error, the next commit leads here again.
     const wasShorter = await log.extendTo(appliedEnd).catch(() => false)
     if (!wasShorter) return
-    const text = 'the log of the key-value store lacks its last commands, and gets a copy of the whole state'
+    const text =
+      'the log of the key-value store is missing its latest commands and is being replaced with a full ' +
+      'copy of the state'
     logger.warn({ event: 'kv-log-completed', offset: appliedEnd }, text)
     this.#trimmer.replaceLog()
   }

@@ -141,7 +141,7 @@ test('a repeated write whose keys are compacted says that it was carried out', a
   const { header } = await write()
   expect((await write()).prevKv!.value).toHaveLength(MEGABYTE.length)
   await one.store.compact(header!.revision!)
-  await expect(write()).rejects.toThrow('this write was carried out before')
+  await expect(write()).rejects.toThrow('this write has already been applied')
   expect([one.store.revision, one.engine.stats().openSnapshots]).toEqual([header!.revision, 0])
 })
 

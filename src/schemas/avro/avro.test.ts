@@ -54,13 +54,13 @@ describe('a schema', () => {
   })
 
   test.each([
-    ['"string" // text', 'its JSON cannot be read: it goes on after its value'],
+    ['"string" // text', 'its JSON cannot be parsed: it has trailing data after its value'],
     ['', 'it is empty'],
     [withField('Money'), 'in the field `note` of `Order`, the type `Money` is unknown: define it, or add a'],
     [withField('string', { default: null }), 'the default is null: make the type a union with "null"'],
-    [withField('int', { default: 2 ** 31 }), 'the default does not fit the type int'],
+    [withField('int', { default: 2 ** 31 }), 'the default does not match the type int'],
     [withField(['int', { type: 'int' }]), 'the union has the branch `int` twice'],
-    [withField({ type: 'map', items: 'int' }), 'the map needs "values"'],
+    [withField({ type: 'map', items: 'int' }), 'the map requires "values"'],
     [record('my-shop.Order'), 'in `my-shop.Order`, `my-shop` is no valid namespace'],
     [
       record('A', { name: 'a', type: 'int' }, { name: 'a', type: 'int' }),
@@ -109,7 +109,7 @@ describe('a difference says what to change in the new schema:', () => {
       reader: withField({ type: 'array', items: 'int' }),
       writer: withField({ type: 'array', items: 'long' }),
       where: 'TYPE_MISMATCH /fields/0/type/items',
-      backward: 'an item in the field `note` is now int, but old data may have long',
+      backward: 'an item in the field `note` is now int, but old data may contain long',
       forward: 'an item in the field `note` can now be long, but old readers expect int',
     },
     {
@@ -117,7 +117,7 @@ describe('a difference says what to change in the new schema:', () => {
       writer: withField(['null', 'string']),
       where: 'MISSING_UNION_BRANCH /fields/0/type/1',
       backward: 'add string to its union',
-      forward: 'take string out of its type',
+      forward: 'remove string from its type',
     },
     {
       reader: inner({ name: 'text', type: 'string' }),
@@ -202,17 +202,17 @@ describe('a payload', () => {
   })
 
   test.each<[schema: unknown, hex: string, message: string]>([
-    [withField('string'), '06 61', 'the payload ends too early (at byte 1, in the field `note`)'],
-    [withField('int'), '02 00', 'the payload goes on after its value (at byte 1)'],
-    ['"boolean"', '02', 'a boolean is 2'],
+    [withField('string'), '06 61', 'the payload is truncated (at byte 1, in the field `note`)'],
+    [withField('int'), '02 00', 'the payload has trailing bytes after its value (at byte 1)'],
+    ['"boolean"', '02', 'a boolean has the invalid value 2'],
     ['"int"', '80 80 80 80 10', 'an int has more than 32 bits'],
     ['"int"', '80 80 80 80 80 00', 'an int has more than 32 bits'],
     ['"long"', 'ff ff ff ff ff ff ff ff ff 02', 'a long has more than 64 bits'],
     ['"string"', '01', 'a length is -1'],
-    ['"string"', '04 61 ff', 'a string is not UTF-8'],
+    ['"string"', '04 61 ff', 'a string is not valid UTF-8'],
     [['null', 'int'], '04', 'there is no branch with the index 2'],
     [{ type: 'enum', name: 'Kind', symbols: ['A'] }, '01', 'there is no symbol with the index -1'],
-    [longs, '01 04 02 00', 'a block has another size than it says'],
+    [longs, '01 04 02 00', 'a block does not match its declared size'],
     [{ type: 'array', items: 'null' }, '80 da c4 09 00', '10000000 items are too many for 5 bytes'],
   ])('of %j with the bytes %s is refused', (schema, hex, message) => {
     for (const method of ['check', 'decode', 'toJson'] as const)
@@ -249,7 +249,7 @@ describe('a payload', () => {
   test.each<[schema: unknown, json: string, message: string]>([
     [withField(longs), '{"note":[1,1.5]}', '`note[1]` must be of the type long, but is `1.5`'],
     ['"long"', '9223372036854775808', 'the value must be of the type long'],
-    [withField('int'), '{}', 'the value lacks the field `note`, which has no default'],
+    [withField('int'), '{}', 'the value is missing the field `note`, which has no default'],
     [['null', withField('int')], '{"nose":1}', 'has the field `nose`, which the record `Order` lacks'],
     [withField(['null', 'int']), '{"note":"1"}', '`note` must be one of `null`, `int`, but is `"1"`'],
     [{ type: 'fixed', name: 'Hash', size: 2 }, '"a€"', 'a string of 2 characters from \\u0000 to \\u00ff'],

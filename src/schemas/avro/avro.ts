@@ -118,10 +118,10 @@ function readJson(text: string, budget: SchemaBudget): Json {
     const json = parser.next()
     if (json === undefined) throw new JsonError('it is empty')
     // Java refuses even a comment there.
-    if (/[^\0- ]/.test(parser.rest)) throw new JsonError('it goes on after its value')
+    if (/[^\0- ]/.test(parser.rest)) throw new JsonError('it has trailing data after its value')
     return json
   } catch (error) {
-    throw error instanceof JsonError ? new SchemaError(`its JSON cannot be read: ${error.message}`) : error
+    throw error instanceof JsonError ? new SchemaError(`its JSON cannot be parsed: ${error.message}`) : error
   }
 }
 

@@ -28,7 +28,7 @@ export class AvroCursor {
 
   boolean(): boolean {
     const byte = this.#bytes[this.skip(1)]!
-    return byte < 2 ? byte === 1 : this.#fail(`a boolean is ${byte}`)
+    return byte < 2 ? byte === 1 : this.#fail(`a boolean has the invalid value ${byte}`)
   }
 
   int(): number {
@@ -88,14 +88,14 @@ export class AvroCursor {
     try {
       if (at < end) utf8.decode(bytes.subarray(at, end))
     } catch {
-      this.#fail('a string is not UTF-8')
+      this.#fail('a string is not valid UTF-8')
     }
     return start
   }
 
   length(): number {
     const length = this.int()
-    return length >= 0 ? length : this.#fail(`a length is ${length}`)
+    return length >= 0 ? length : this.#fail(`invalid length ${length}`)
   }
 
   /** Reads the index of a branch or a symbol, and returns that one. */
@@ -113,21 +113,21 @@ export class AvroCursor {
       if (this.#items > this.#bytes.length + EMPTY_ITEMS_MAX)
         this.#fail(`${this.#items} items are too many for ${this.#bytes.length} bytes`)
       for (let left = Math.abs(count); left > 0; left--) readItem()
-      if (end !== undefined && end !== this.#position) this.#fail('a block has another size than it says')
+      if (end !== undefined && end !== this.#position) this.#fail('a block does not match its declared size')
     }
   }
 
   /** Moves on by some bytes, and returns the position of the first one. */
   skip(length: number): number {
     const start = this.#position
-    if (length > this.#bytes.length - start) this.#fail('the payload ends too early')
+    if (length > this.#bytes.length - start) this.#fail('the payload is truncated')
     this.#position = start + length
     return start
   }
 
   requireEnd(): void {
     this.field = undefined
-    if (this.remaining > 0) this.#fail('the payload goes on after its value')
+    if (this.remaining > 0) this.#fail('the payload has trailing bytes after its value')
   }
 
   #fail(problem: string): never {

@@ -35,7 +35,7 @@ test('a decimal is filled up to its scale, but never rounded', () => {
     schemaOf(decimal(4, 2)).encode(json, [], new SchemaBudget()).toString('hex')
   expect(['1', '1.0', '1.000', '"d"'].map(encode)).toEqual(['64', '64', '64', '64'])
   for (const json of ['1.005', '100', '1e9'])
-    expect(() => encode(json)).toThrow('at most 2 digits before its point and 2 after it')
+    expect(() => encode(json)).toThrow('at most 2 digits before the decimal point and 2 after it')
 })
 
 test.each([
@@ -53,7 +53,7 @@ test.each([
   [{ type: 'bytes', logicalType: 'big-decimal' }, '"12.50"'],
 ])('%j refuses %s, whose bytes would be another number', (type, json) => {
   expect(() => schemaOf(type).encode(json, [], new SchemaBudget())).toThrow(
-    'a string means the bytes of a decimal',
+    'a string is interpreted as the raw bytes of a decimal',
   )
 })
 

@@ -73,7 +73,8 @@ class Encoder {
       case 'fixed':
         if (!isDefault && typeof value === 'string' && isMistakenForBytes(type, value))
           this.#fail(
-            `is ${cite(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
+            `is ${cite(printJson(value))}, but a string is interpreted as the raw bytes of a decimal; ` +
+              `send ${expectationOf(type)}`,
           )
         this.#text(decimalBytes(type, value) ?? unpadNumeral(type, value as string), type.kind)
         break
@@ -99,12 +100,12 @@ class Encoder {
   #record(type: AvroRecord, value: JsonObject, isDefault: boolean): void {
     const unknown = isDefault ? undefined : value.keys().find(key => !type.fieldsByName.has(key))
     if (unknown !== undefined)
-      this.#fail(`has the field ${cite(unknown)}, which the ${describeType(type)} lacks`)
+      this.#fail(`has the field ${cite(unknown)}, which the ${describeType(type)} does not define`)
     for (const field of type.fields) {
       const given = value.get(field.name)
       if (given !== undefined) this.#member(field.name, field.type, given, isDefault)
       else if (field.default !== undefined) this.#member(field.name, field.type, field.default, true)
-      else this.#fail(`lacks the field ${cite(field.name)}, which has no default`)
+      else this.#fail(`is missing the field ${cite(field.name)}, which has no default`)
     }
   }
 
@@ -171,7 +172,10 @@ function expectationOf(type: AvroType): string {
   if (type.kind !== 'bytes' && type.kind !== 'fixed') return `of the type ${describeType(type)}`
   const digits = digitsOf(type)
   if (digits)
-    return `a number with at most ${digits.precision - digits.scale} digits before its point and ${digits.scale} after it`
+    return (
+      `a number with at most ${digits.precision - digits.scale} digits before the decimal point and ` +
+      `${digits.scale} after it`
+    )
   return `a string of ${type.kind === 'fixed' ? `${type.size} ` : ''}characters from \\u0000 to \\u00ff`
 }
 

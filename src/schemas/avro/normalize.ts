@@ -80,7 +80,7 @@ function namedAttributes(type: AvroNamedType): Attributes {
 function convert(value: Json, declared: AvroType | undefined, field: AvroField): Json | undefined {
   const type = declared?.kind === 'union' ? declared.branches[0] : declared
   const fail = (): never => {
-    const remedy = 'make it fit the first branch of each union, and remove unknown fields'
+    const remedy = 'make it match the first branch of each union, and remove unknown fields'
     throw new SchemaError(`the default of the field ${cite(field.name)} cannot be normalized: ${remedy}`)
   }
   const inner = (member: Json, type: AvroType | undefined) => {

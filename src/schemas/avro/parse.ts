@@ -86,7 +86,7 @@ export class AvroParser {
     this.#budget.requireDepth(depth)
     if (typeof json === 'string') return BARE.get(json) ?? this.#use(json, namespace)
     if (isJsonArray(json)) return this.#union(json, namespace, depth)
-    if (!isJsonObject(json)) this.#fail('a type is missing: write a name, an object, or a list for a union')
+    if (!isJsonObject(json)) this.#fail('a type is missing: specify a name, an object, or a list for a union')
     const kind = this.#required(json, 'type')
     switch (kind) {
       case 'record':
@@ -165,7 +165,7 @@ export class AvroParser {
     namespace: string,
     depth: number,
   ): AvroCollection {
-    if (!json.has(ELEMENT_KEYS[kind])) this.#fail(`the ${kind} needs "${ELEMENT_KEYS[kind]}"`)
+    if (!json.has(ELEMENT_KEYS[kind])) this.#fail(`the ${kind} requires "${ELEMENT_KEYS[kind]}"`)
     const element = this.#type(json.get(ELEMENT_KEYS[kind]), namespace, depth + 1)
     const collection = this.#copied({ kind, element, properties: propertiesOf(json, TYPE_KEYS) })
     if (this.#placeholders.has(element))
@@ -199,7 +199,7 @@ export class AvroParser {
     const first = this.#defined.get(name.full)
     if (!first) this.#defined.set(name.full, type)
     else if (printAvro(first, 'shape') !== printAvro(type, 'shape'))
-      this.#fail('the name is defined twice: rename one type, or use the first one by its name')
+      this.#fail('the name is defined twice: rename one type, or refer to the first one by name')
     this.#place = place
     return type
   }
@@ -247,7 +247,7 @@ export class AvroParser {
   #checkDefault({ type, default: value }: AvroField): void {
     const refuseOpen = (record: AvroType) => {
       if (this.#open.has(this.#placeholders.get(record) ?? ''))
-        this.#fail('the default has a value of a record that encloses the field: choose another default')
+        this.#fail('the default contains a value of a record that encloses the field: choose another default')
     }
     if (isValidDefault(type, value!, this.#budget, refuseOpen)) return
     const awaited = this.#placeholders.get(type)
@@ -255,7 +255,7 @@ export class AvroParser {
     if (value === null)
       this.#fail('the default is null: make the type a union with "null", or change the default')
     const expected = type.kind === 'union' ? 'any branch of the union' : `the type ${describeType(type)}`
-    this.#fail(`the default does not fit ${expected}`)
+    this.#fail(`the default does not match ${expected}`)
   }
 
   #enum(json: JsonObject, named: AvroNamed): AvroEnum {
@@ -264,7 +264,7 @@ export class AvroParser {
     if (ordinals.size < symbols.length) this.#indexOf(symbols, symbol => symbol, 'it has the symbol')
     const fallback = textOf(json, 'default')
     if (fallback !== undefined && !ordinals.has(fallback))
-      this.#fail(`the default ${cite(fallback)} is none of its symbols`)
+      this.#fail(`the default ${cite(fallback)} is not one of its symbols`)
     return { kind: 'enum', ...named, symbols, ordinals, default: fallback }
   }
 
@@ -289,7 +289,9 @@ export class AvroParser {
 
   #identifier(text: string, what: string): string {
     if (IDENTIFIER.test(text) || (this.#isLenient && LENIENT_IDENTIFIER.test(text))) return text
-    this.#fail(`${cite(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`)
+    this.#fail(
+      `${cite(text)} is not a valid ${what}: use only A-Z, a-z, 0-9 and _, and do not start with a digit`,
+    )
   }
 
   #aliases(json: JsonObject): readonly string[] {
@@ -306,7 +308,7 @@ export class AvroParser {
   }
 
   #required(json: JsonObject, key: string): string {
-    return textOf(json, key) ?? this.#fail(`an object needs "${key}", with a string as its value`)
+    return textOf(json, key) ?? this.#fail(`an object requires "${key}" with a string value`)
   }
 
   #list(json: JsonObject, key: string): readonly Json[] {
@@ -316,7 +318,9 @@ export class AvroParser {
 
   #strings(json: JsonObject, key: string): readonly string[] {
     const list = this.#list(json, key)
-    return list.every(item => typeof item === 'string') ? list : this.#fail(`"${key}" must have only strings`)
+    return list.every(item => typeof item === 'string')
+      ? list
+      : this.#fail(`"${key}" must contain only strings`)
   }
 
   /** Returns items by their keys, and refuses a key that comes twice. */

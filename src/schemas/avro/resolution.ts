@@ -100,8 +100,8 @@ class Resolution {
     const type = describeType(writer)
     return this.#found(
       'MISSING_UNION_BRANCH',
-      `${this.#place()} can no longer be ${type}, which old data may have: add ${type} to its union`,
-      `${this.#place()} can now be ${type}, which old readers do not expect: take ${type} out of its type`,
+      `${this.#place()} can no longer be ${type}, which old data may contain: add ${type} to its union`,
+      `${this.#place()} can now be ${type}, which old readers do not expect: remove ${type} from its type`,
     )
   }
 
@@ -167,7 +167,8 @@ class Resolution {
     const list = missing.slice(0, SYMBOLS_SHOWN).map(cite).join(', ') + more
     return this.#found(
       'MISSING_ENUM_SYMBOLS',
-      `the ${describeType(reader)} lacks symbols that old data may have: keep ${list}, or add a default to the enum`,
+      `the ${describeType(reader)} lacks symbols that old data may contain: keep ${list}, or add a ` +
+        'default to the enum',
       `the ${describeType(writer)} has symbols that old readers do not know: remove ${list}, ` +
         'or first register a version in which the enum has a default',
       'symbols',
@@ -225,7 +226,8 @@ class Resolution {
     const [place, ofReader, ofWriter] = [this.#place(), describeType(reader), describeType(writer)]
     return this.#found(
       'TYPE_MISMATCH',
-      `${place} is now ${ofReader}, but old data may have ${ofWriter}: keep the type, or use a union of both`,
+      `${place} is now ${ofReader}, but old data may contain ${ofWriter}: keep the type, or use a ` +
+        'union of both',
       `${place} can now be ${ofWriter}, but old readers expect ${ofReader}: keep the type`,
     )
   }

@@ -52,11 +52,11 @@ const ADVICE: readonly [kind: RegExp, toReader: string, toWriter: string][] = [
   [
     /_ADDED_NOT_COVERED/,
     'the new WHAT NAME must accept all that the old schema allowed there: widen its schema, or remove it',
-    'without the WHAT NAME, records may have values there that the old schema refuses: keep it',
+    'without the WHAT NAME, records may have values there that the old schema rejects: keep it',
   ],
   [
     /_REMOVED_NOT_COVERED/,
-    'without the WHAT NAME, the new schema refuses values that old records have there: keep it',
+    'without the WHAT NAME, the new schema rejects values that old records have there: keep it',
     'the new WHAT NAME allows more than the old schema did there: narrow its schema, or remove it',
   ],
   [
@@ -66,12 +66,12 @@ const ADVICE: readonly [kind: RegExp, toReader: string, toWriter: string][] = [
   ],
   [
     /^DEPENDENCY/,
-    'the new schema demands more of records that have the property NAME: restore its old dependencies',
-    'the old schema demands more of records that have the property NAME: keep its dependencies',
+    'the new schema is stricter about records that have the property NAME: restore its old dependencies',
+    'the old schema is stricter about records that have the property NAME: keep its dependencies',
   ],
   [
     /^TYPE_NARROWED/,
-    'old records may have fractions: change `integer` back to `number`',
+    'old records may contain fractional numbers: change `integer` back to `number`',
     'the old schema accepts only integers: keep the type `integer`',
   ],
   [
@@ -130,7 +130,7 @@ function adviceOf(finding: ComparisonFinding, newer: 'reader' | 'writer'): strin
   }
   const [current, old] = [settingOf(now, keyword), settingOf(before, keyword)]
   const problem =
-    newer === 'reader' ? 'may refuse old records' : 'allows records that the old schema may refuse'
+    newer === 'reader' ? 'may reject old records' : 'allows records that the old schema may reject'
   if (!current)
     return old
       ? `without ${old}, the new schema ${problem}: keep it`

@@ -53,12 +53,12 @@ describe('a schema', () => {
       { properties: { 'a/b': { type: 'text' } } },
       '#/properties/a~1b/type is `text`, but must be one of null,',
     ],
-    [{ maxLength: 1.5 }, '#/maxLength must be an integer'],
+    [{ maxLength: 1.5 }, '#/maxLength must be a 32-bit integer'],
     [{ ...DRAFT_4, exclusiveMinimum: 1 }, '#/exclusiveMinimum must be `true` or `false`'],
     [{ ...MODERN, items: [STRING] }, 'put a list into `prefixItems`'],
     [{ $ref: '#/definitions/a' }, '#/$ref refers to `#/definitions/a`, which does not exist'],
     [{ $ref: 'https://example.com/a.json' }, 'is never fetched: register it, and add it to `references`'],
-    [{ $ref: '#/a b', 'a b': {} }, 'is no URI'],
+    [{ $ref: '#/a b', 'a b': {} }, 'is not a valid URI'],
     [{ ...MODERN, definitions: { a: { $anchor: 'a' } } }, 'must be in `$defs`'],
     ['{"default":1e99999999999}', '#/default has too many digits'],
   ])('%j is refused: %s', (schema, message) => {
@@ -68,7 +68,7 @@ describe('a schema', () => {
 
   test.each(['(a', 'a)', '[a', '[^]', '*a', 'a{', 'a{2,1}', '[b-a]', '\\y', '\\p{Letter}', '\\k<a>'])(
     'is refused with the pattern %s, which Java refuses',
-    pattern => expect(() => parse({ pattern })).toThrow('#/pattern is no regular expression of Java'),
+    pattern => expect(() => parse({ pattern })).toThrow('#/pattern is not a valid Java regular expression'),
   )
 
   test.each(['^(?!a)', '(?i)a++', '[a&&[^b]]', '[\\w-.]', '\\Q(\\E', '(?<a>.)\\k<a>', '\\p{Alpha}{1,2}?'])(
@@ -117,11 +117,11 @@ describe('a refusal', () => {
       { enum: ['a'] },
       '#/enum: old records may have the value `"b"`: keep it in `enum`',
     ],
-    [STRING, { ...STRING, maxLength: 5 }, '#/maxLength: `"maxLength": 5` may refuse old records: remove it'],
+    [STRING, { ...STRING, maxLength: 5 }, '#/maxLength: `"maxLength": 5` may reject old records: remove it'],
     [
       { minimum: 1 },
       { minimum: 2 },
-      '#/minimum: `"minimum": 2` may refuse old records: change it back to `"minimum": 1`',
+      '#/minimum: `"minimum": 2` may reject old records: change it back to `"minimum": 1`',
     ],
     [
       STRING,
@@ -146,7 +146,7 @@ describe('a refusal', () => {
     [
       { ...STRING, maxLength: 5 },
       STRING,
-      '#: without `"maxLength": 5`, the new schema allows records that the old schema may refuse: keep it',
+      '#: without `"maxLength": 5`, the new schema allows records that the old schema may reject: keep it',
     ],
     [
       { type: 'integer' },
@@ -164,7 +164,7 @@ describe('a refusal', () => {
       definitions: { address: closed({ zip }) },
     })
     expect(reasons(version(STRING), version({ ...STRING, pattern: '^1' }))).toEqual([
-      '#/definitions/address/properties/zip/pattern: `"pattern": "^1"` may refuse old records: remove it',
+      '#/definitions/address/properties/zip/pattern: `"pattern": "^1"` may reject old records: remove it',
     ])
   })
 
@@ -221,7 +221,7 @@ describe('a payload', () => {
       'one of the values of `enum`',
     ],
     [{ const: '1' }, '"1"', '1', 'must be the value of `const`'],
-    [{ uniqueItems: true }, '[1,"1",[1]]', '[{"a":1,"b":2},{"b":2,"a":1}]', 'an item twice'],
+    [{ uniqueItems: true }, '[1,"1",[1]]', '[{"a":1,"b":2},{"b":2,"a":1}]', 'contain duplicate items'],
     [{ multipleOf: 0.01 }, '19.99', '19.995', 'must be a multiple of 0.01'],
     [{ pattern: '\\u00e9\\d' }, '"café1!"', '"cafe1"', 'must match pattern'],
     [{ type: 'string', format: 'email' }, '"no address"', 'null', 'must be string'],

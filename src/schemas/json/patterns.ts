@@ -35,7 +35,7 @@ export function validatePattern(pattern: string, budget: SchemaBudget): string |
     const unknown =
       classes > 0 ? /^\\[^\W\d_adefhnrstvwDHQSVW]?$|^\\\d$/ : /^\\[^\W\d_abdefhnrstvwzABDGHQRSVWXZ]?$|^\\0$/
     if (unknown.test(token) || (/^\\p/i.test(token) && !PROPERTY.test(token)))
-      return `it does not know ${cite(token)}`
+      return `${cite(token)} is not recognized`
     if (token.startsWith('\\k') && (classes > 0 || !names.has(token.slice(2))))
       return `no group has the name in ${cite(token)}`
     if (classes === 0 && token.startsWith('(?<')) names.add(token.slice(2))
@@ -48,19 +48,19 @@ export function validatePattern(pattern: string, budget: SchemaBudget): string |
       if (token === ']') classes--
       const isRange: boolean = second === '-' && first !== undefined && token !== ']'
       if (isRange && (/^\\[dswhvp]/i.test(token) || (codeOf(token) ?? Infinity) < (codeOf(first!) ?? 0)))
-        return `${cite(`${first}-${token}`)} is no range`
+        return `${cite(`${first}-${token}`)} is not a valid range`
       first = isRange || /^\\[dswhvp]|^\]/i.test(second ?? '') ? undefined : second
       second = isRange ? undefined : token
-    } else if (token === '{') return 'write `\\{` for a brace that begins no repetition'
+    } else if (token === '{') return 'write `\\{` for a brace that does not start a quantifier'
     else if (token[0] === '{') {
       const [min, max] = token.match(/\d+/g)!.map(Number)
-      if (min! > (max ?? min!) || (max ?? min!) >= 2 ** 31) return `${cite(token)} is no range`
+      if (min! > (max ?? min!) || (max ?? min!) >= 2 ** 31) return `${cite(token)} is not a valid range`
     } else if (/^[*+?]/.test(token) && !canRepeat) return `${cite(token)} has nothing to repeat`
     else if (token[0] === '(' && !token.endsWith(')')) groups++
-    else if (token === ')' && --groups < 0) return 'a `)` has no `(`'
+    else if (token === ')' && --groups < 0) return 'a `)` has no matching `(`'
     canRepeat = classes > 0 || !/^[(|*+?{]/.test(token)
   }
-  return classes > 0 ? 'a `[` has no `]`' : groups > 0 ? 'a `(` has no `)`' : undefined
+  return classes > 0 ? 'a `[` has no matching `]`' : groups > 0 ? 'a `(` has no matching `)`' : undefined
 }
 
 /** Returns the code point of a token in a class, unless it is an escape with a letter such as `\n`. */

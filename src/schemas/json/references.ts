@@ -73,7 +73,8 @@ export class SchemaDocuments {
   /** Returns the place to which the value of a `$ref` refers. */
   follow(place: SchemaLocation): SchemaLocation {
     const reference = place.json as string
-    if (ILLEGAL_IN_URI.test(reference)) failAt(place, 'is no URI: write special characters as in `%20`')
+    if (ILLEGAL_IN_URI.test(reference))
+      failAt(place, 'is not a valid URI: percent-encode special characters, as in `%20`')
     const isName = this.#isModern && this.#dependencies.has(reference.split('#')[0]!)
     const uri = isName ? reference : this.#resolve(place.base, reference)
     const [address = '', fragment = ''] = uri.split('#')
@@ -161,7 +162,7 @@ export class SchemaDocuments {
   #baseOf(json: Json, outer: string, draft: JsonSchemaDraft): string {
     const id = idOf(json, draft)
     if (id === undefined) return outer
-    if (ILLEGAL_IN_URI.test(id)) throw new SchemaError(`the id ${cite(id)} is no URI`)
+    if (ILLEGAL_IN_URI.test(id)) throw new SchemaError(`the id ${cite(id)} is not a valid URI`)
     return this.#resolve(outer, id).replace(/#$/, '')
   }
 

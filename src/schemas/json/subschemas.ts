@@ -275,7 +275,7 @@ class Reader {
 
   #pattern(place: SchemaLocation, pattern: string): string {
     const fault = validatePattern(pattern, this.#budget)
-    return fault === undefined ? pattern : failAt(place, `is no regular expression of Java: ${fault}`)
+    return fault === undefined ? pattern : failAt(place, `is not a valid Java regular expression: ${fault}`)
   }
 
   #names(place: SchemaLocation): Set<string> {
@@ -310,7 +310,7 @@ function numberAt(place: SchemaLocation, syntax: 'number' | 'count'): JsonNumber
   if (document.draft === 2020) return json
   const value = Number(json.text)
   if (syntax === 'count' && printJsonSchema(json, 'as sent') !== String(value | 0))
-    failAt(place, 'must be an integer of 32 bits, without a fraction')
+    failAt(place, 'must be a 32-bit integer, without a fraction')
   if (key === 'multipleOf' && value === 0) failAt(place, 'must not be 0')
   return json
 }

@@ -332,7 +332,7 @@ export class JsonSchemaValidator {
         Array.isArray(value) &&
         new Set(value.map(item => this.#keyOf(item, 0))).size < value.length
       )
-        return { path: '', problem: 'must not have an item twice' }
+        return { path: '', problem: 'must not contain duplicate items' }
       for (const check of checks) {
         const fault = check(value)
         if (fault) return fault

@@ -169,7 +169,7 @@ class Comparison {
         .join(', ')
       const oneof = `the oneof \`${place.name}.${name}\``
       const advice = this.#isReaderNew
-        ? `keep ${names} outside of ${oneof}, because an old record may have several of its fields`
+        ? `keep ${names} outside of ${oneof}, because an old record may set several of its fields`
         : `keep ${names} in ${oneof}, because the old schema reads only one of its fields`
       this.#report(kind, place, name, advice)
     }

@@ -137,7 +137,7 @@ class Scope {
       const { fullName, entry } = this.#resolve(type, name)
       if (entry && !(isMapKey(entry.keyType) && entry.type))
         throw new SchemaError(
-          `the map entry \`${fullName}\` needs a \`value\`, and an integer, bool or string \`key\``,
+          `the map entry \`${fullName}\` requires a \`value\`, and an integer, bool or string \`key\``,
         )
       keyType = entry?.keyType
       type = entry?.type ?? `.${fullName}`

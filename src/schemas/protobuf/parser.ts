@@ -63,7 +63,7 @@ class Parser {
       else if (word === 'extend') file.extends.push(this.#extend())
       else if (word === 'option') file.options.push(this.#optionStatement())
       else if (word === 'import') this.#import(file)
-      else if (word === 'package') file.package = this.#ended(scanner.word('the name of the package'))
+      else if (word === 'package') file.package = this.#ended(scanner.word('the package name'))
       else if (word === 'syntax' && isFirst) file.syntax = this.#syntax = this.#syntaxStatement()
       else if (word === 'syntax') scanner.fail('"syntax" must be the first statement')
       else if (word === 'edition') scanner.fail(NO_EDITIONS)
@@ -158,9 +158,9 @@ class Parser {
     const isProto3 = this.#syntax === 'proto3'
     if (isProto3 && label === 'required') scanner.fail('proto3 has no required fields; remove "required"')
     if (!isProto3 && !label && word !== 'map')
-      scanner.fail('add "optional", "required" or "repeated", or begin the file with syntax = "proto3";')
+      scanner.fail('add "optional", "required" or "repeated", or start the file with syntax = "proto3";')
     const type = label ? scanner.word('a type') : word
-    if (label && type === 'map') scanner.fail(`a map has no label; remove "${label}"`)
+    if (label && type === 'map') scanner.fail(`a map cannot have a label; remove "${label}"`)
     if (type !== 'group') fields.push(this.#field(label, type))
     else if (groups) groups.push(this.#group(label))
     else scanner.fail('a group cannot contain a group; use a message')
@@ -225,7 +225,9 @@ class Parser {
     const scanner: ProtoScanner = this.#scanner
     const service: ProtoService = { name, options: [], methods: [] }
     const option = (word: string) =>
-      word === 'option' ? this.#optionStatement() : scanner.fail('a service has only "rpc" and "option"')
+      word === 'option'
+        ? this.#optionStatement()
+        : scanner.fail('a service can contain only "rpc" and "option"')
     this.#block('"rpc"', word => {
       if (word !== 'rpc') return void service.options.push(option(word))
       const [name, input] = [scanner.word('the name of the method'), this.#methodType()]
@@ -376,12 +378,12 @@ class Parser {
   }
 
   #identifier(name: string): string {
-    return name[0]! >= '0' && name[0]! <= '9' ? this.#scanner.fail('a name cannot begin with a digit') : name
+    return name[0]! >= '0' && name[0]! <= '9' ? this.#scanner.fail('a name cannot start with a digit') : name
   }
 
   /** Checks a string that the stored text has without escape sequences. */
   #plain(text: string): string {
-    if (/["\\\n]/.test(text)) this.#scanner.fail('this name cannot have quotes, backslashes or line feeds')
+    if (/["\\\n]/.test(text)) this.#scanner.fail('this name cannot contain quotes, backslashes or line feeds')
     return text
   }
 

@@ -87,13 +87,14 @@ export class PayloadChecker {
       const tag = this.#varint(end)
       // Decoders refuse a tag of more than five bytes, even if the others are only padding.
       if (tag < 8 || tag > 0xffff_ffff || this.#position - start > 5)
-        this.#fail('a field has an impossible number')
+        this.#fail('a field has an invalid number')
       const [number, wireType] = [tag >>> 3, tag & 7]
       if (wireType === WireType.EndGroup && number === group) break
       const slot = layout?.slots.get(number)
       if (slot === undefined || slot.wireType === wireType) this.#value(slot, wireType, number, end, depth)
       else if (slot.isPackable && wireType === WireType.LengthDelimited) this.#packed(slot, end)
-      else this.#fail(`\`${slot.name}\` has the wire type ${wireType}, but its type needs ${slot.wireType}`)
+      else
+        this.#fail(`\`${slot.name}\` has the wire type ${wireType}, but its type requires ${slot.wireType}`)
       if (slot?.isRequired) present!.add(number)
     }
     if (present && present.size < layout!.required.length) {
@@ -116,7 +117,7 @@ export class PayloadChecker {
       if (slot?.layout) this.#message(slot.layout, valueEnd, depth + 1, 0)
       else if (slot?.isUtf8 && !this.#isUtf8(valueEnd)) this.#fail(`\`${slot.name}\` is not valid UTF-8`)
       this.#position = valueEnd
-    } else this.#fail(`no field can begin with the wire type ${wireType}`)
+    } else this.#fail(`no field can start with the wire type ${wireType}`)
   }
 
   #packed(slot: Slot, outerEnd: number): void {
@@ -151,7 +152,7 @@ export class PayloadChecker {
   #varint(end: number): number {
     let value = 0
     for (let factor = 1, count = 0; count < 10; count++, factor *= 128) {
-      if (this.#position >= end) this.#fail('the message ends too early')
+      if (this.#position >= end) this.#fail('the message is truncated')
       const byte = this.#bytes[this.#position++]!
       value += (byte & 0x7f) * factor
       if (byte < 0x80) return value
@@ -161,7 +162,7 @@ export class PayloadChecker {
 
   #endOf(length: number, end: number): number {
     if (length > end - this.#position)
-      this.#fail(`a value of ${length} bytes goes beyond the end of its message`)
+      this.#fail(`a value of ${length} bytes extends beyond the end of its message`)
     return this.#position + length
   }
 

@@ -33,7 +33,7 @@ describe('a text', () => {
 
   test.each([
     ['message M {\n  optional int32 a = 1\n}', 'line 3, column 1: expected ";", but found "}"'],
-    ['message M { int32 a = 1; }', 'add "optional", "required" or "repeated", or begin the file with syntax'],
+    ['message M { int32 a = 1; }', 'add "optional", "required" or "repeated", or start the file with syntax'],
     ['message M {', 'expected a field or "}", but the text ends'],
     ['edition = "2023";', 'editions are not supported'],
     ['message M {} enum M {}', '`M` is defined twice'],

@@ -77,13 +77,13 @@ export class ProtoScanner {
   /** Returns the value of the next word, or of the given one, as an int32. */
   integer(word = this.word('a number')): number {
     const value = INTEGER.test(word) ? Number(word) : Number.NaN
-    if ((value | 0) !== value) this.#unexpected('a whole number of 32 bits')
+    if ((value | 0) !== value) this.#unexpected('a 32-bit integer')
     return value | 0
   }
 
   /** Reads a string. Strings that follow each other are one. */
   string(): string {
-    if (!this.isAtString) this.#unexpected('a string in quotes')
+    if (!this.isAtString) this.#unexpected('a quoted string')
     let value = ''
     while (this.isAtString) {
       const quote = this.#text[this.#position++]
@@ -129,7 +129,7 @@ export class ProtoScanner {
 
   #skipComment(): void {
     const kind = this.#text[this.#position + 1]
-    if (kind !== '/' && kind !== '*') this.fail('a comment begins with // or /*')
+    if (kind !== '/' && kind !== '*') this.fail('a comment must start with // or /*')
     const end = this.#text.indexOf(kind === '/' ? '\n' : '*/', this.#position + 2)
     if (kind === '/') this.#position = end < 0 ? this.#text.length : end
     else if (end < 0) this.fail('the comment is not closed')

@@ -8,6 +8,6 @@ test('a damaged log is a reason to try again, and its path stays in the broker',
   expect(apiFailureOf(damage, { name: 'bus', logger: silentLogger })).toEqual({
     status: 503,
     error: 'KAFKA_STORAGE_ERROR',
-    message: 'a log of the broker is damaged',
+    message: 'a log on the broker is corrupt',
   })
 })

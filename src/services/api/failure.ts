@@ -64,13 +64,17 @@ export function apiFailureOf(
   }
   // The broker restores the damaged batches from other replicas, and has logged where they are.
   if (error instanceof CorruptionError)
-    return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log of the broker is damaged' }
+    return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log on the broker is corrupt' }
   if (isError(error) && error.name === 'AbortError')
-    return { status: 503, error: 'UNAVAILABLE', message: 'the request has ended' }
+    return { status: 503, error: 'UNAVAILABLE', message: 'the request was cancelled' }
   if (isRestartRequired(error)) return { status: 503, error: 'UNAVAILABLE', message: error.message }
   const culprit = `the service ${service}`
   logBug(logger, culprit, error)
-  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `${culprit} has a bug: see the log` }
+  return {
+    status: 500,
+    error: 'UNKNOWN_SERVER_ERROR',
+    message: `internal error in ${culprit}: see the broker log`,
+  }
 }
 
 /** Returns the response to an error. It keeps the headers of an `HttpError`, such as a challenge. */
@@ -84,9 +88,9 @@ export function responseToFailure(error: unknown, host: Pick<ServiceHost, 'name'
 function sentenceOf({ error, detail }: KafkaError): string {
   if (detail !== null) return detail
   if (error.endsWith('_AUTHORIZATION_FAILED'))
-    return 'you lack a right for this: the console names it under Refusals'
+    return 'permission denied: the console shows the missing permission under Refusals'
   if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'there is no such topic or partition'
-  return `the broker has answered with ${error}`
+  return `the broker returned ${error}`
 }
 
 function bodyOf({ response: { status, headers, body } }: HttpError): ApiFailure {

@@ -25,7 +25,7 @@ export async function readJsonBody(
   try {
     return body.length === 0 ? {} : JSON.parse(String(body))
   } catch {
-    throw apiError(400, 'INVALID_REQUEST', 'the body is not JSON')
+    throw apiError(400, 'INVALID_REQUEST', 'the body is not valid JSON')
   }
 }
 
@@ -58,7 +58,7 @@ export function checkInput<Schema extends v.GenericSchema>(
   const problem = issue.message
     .replace('Invalid length: Expected !0', 'this must not be empty')
     .replace(/:? (?:but r|R)eceived [\s\S]*/, '')
-  const ofKey = issue.expected === 'never' ? 'there is no such field' : 'this field is missing'
+  const ofKey = issue.expected === 'never' ? 'unknown field' : 'this field is missing'
   throw apiError(400, 'INVALID_REQUEST', `${field}: ${problem.startsWith('Invalid key') ? ofKey : problem}`)
 }
 
@@ -92,7 +92,7 @@ function convert(texts: readonly string[], shape: Shape | undefined): unknown {
 /** The name of a topic, by Kafka's rules. */
 export const topicName = v.pipe(
   v.string(),
-  v.regex(/^(?!\.\.?$)[\w.-]{1,249}$/, 'a topic has up to 249 letters, digits, ., _ and -'),
+  v.regex(/^(?!\.\.?$)[\w.-]{1,249}$/, 'a topic name consists of up to 249 letters, digits, ., _ and -'),
 )
 
 export const nonNegativeInteger = v.pipe(v.number(), v.safeInteger(), v.minValue(0))

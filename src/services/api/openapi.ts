@@ -9,7 +9,7 @@ type Bodies = Readonly<Record<string, v.GenericSchema | undefined>>
 
 const JSON_TYPE = 'application/json'
 const DEFAULT_RESPONSES: NonNullable<ApiRoute['responses']> = {
-  200: { description: 'The output that the summary describes.' },
+  200: { description: 'The result described in the summary.' },
 }
 const FAILURE: JsonSchema = {
   type: 'object',
@@ -17,7 +17,7 @@ const FAILURE: JsonSchema = {
   properties: { error: { type: 'string' }, message: { type: 'string' } },
 }
 const FAILED = {
-  description: 'A failure.',
+  description: 'An error.',
   content: { 'application/json': { schema: { $ref: '#/components/schemas/Failure' } } },
 }
 const SECURITY_SCHEMES = {

@@ -39,7 +39,7 @@ export function accessDeniedOf(right: RequiredRight, { host, principal }: Asker)
 export function accessDeniedTextOf({ operation, resource }: RequiredRight, { user }: Principal): string {
   const type = aclCodeName(ResourceType, resource.type)
   const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
-  return `the user ${user} needs the right ${aclCodeName(AclOperation, operation)} on ${what}`
+  return `the user ${user} needs the permission ${aclCodeName(AclOperation, operation)} on ${what}`
 }
 
 /** Throws a refusal with status 403 that names the first right which a user lacks. */

@@ -26,7 +26,7 @@ export class BusApi {
       responses: { 200: { description: 'The document.', schema: v.looseObject({ openapi: v.string() }) } },
       right: 'public',
       serve: async () => {
-        const document = await this.pipeline.describe('The event bus of Loggerhead', BUS_API_PREFIX)
+        const document = await this.pipeline.describe('Loggerhead event bus', BUS_API_PREFIX)
         documentResponse ??= jsonResponse(200, document)
         return documentResponse
       },
@@ -55,7 +55,7 @@ export class BusApi {
         const read = async (bytesMax: number) => {
           const bytes = Buffer.from(JSON.stringify(fields))
           if (bytes.length <= bytesMax) return bytes
-          throw apiError(413, 'REQUEST_TOO_LARGE', `the request has more than ${bytesMax} bytes`)
+          throw apiError(413, 'REQUEST_TOO_LARGE', `the request exceeds ${bytesMax} bytes`)
         }
         const request = { method, url: BUS_API_PREFIX + path, clientHost: principal.host, header, signal }
         const response = await this.pipeline.serve({ ...request, body: { ...NO_BODY, read } }, principal)

@@ -43,7 +43,7 @@ test('reading needs the right to describe the cluster, and a change the right to
     ['POST /certificates/switch', 'ALTER', 'reader', 'operator'],
   ] as const) {
     expect((await call(broker, line)).status).toBe(401)
-    expect((await as(lacking, line)).message).toContain(`needs the right ${right} on the cluster`)
+    expect((await as(lacking, line)).message).toContain(`needs the permission ${right} on the cluster`)
     expect((await as(having, line, { origin: 'https://elsewhere.example' })).status).toBe(403)
     expect(await as(having, line), line).toMatchObject({ status: 200 })
   }

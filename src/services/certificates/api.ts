@@ -20,12 +20,12 @@ const ROUTES: Routes<ApiRoute<ApiCall, Promise<object>>> = {
     serve: (_, { host }) => describeCertificates(host),
   }),
   'POST /certificates/:command': route({
-    summary: "Renews this broker's certificates, or takes a step in the rotation of the cluster's authority.",
+    summary: "Renews this broker's certificates, or advances the rotation of the cluster's CA.",
     input: v.strictObject({ command: v.picklist(['renew', 'rotate', 'switch']) }),
     right: () => [onCluster(AclOperation.ALTER)],
     async serve({ command }, { host, principal }) {
       const fields = { event: 'certificate-command', command, user: principal.user, client: principal.host }
-      host.logger.info(fields, `a user asks to ${command} certificates`)
+      host.logger.info(fields, `a user requested to ${command} certificates`)
       await host.unchecked.changeCertificates(command)
       return describeCertificates(host)
     },

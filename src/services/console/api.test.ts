@@ -158,7 +158,10 @@ test('a stream ends when its right is taken away, also inside the stream of a ta
       const live = fixture.as('ann').stream('POST /live', { watches: [{ route: 'GET /ticks' }] })
       while (!(await live.next()).value?.data);
       await deleteAcls(fixture.cluster.client, [aclOf('ann', 'DESCRIBE TOPIC orders')])
-      const refused = { status: 403, message: 'the user ann needs the right DESCRIBE on the topic orders' }
+      const refused = {
+        status: 403,
+        message: 'the user ann needs the permission DESCRIBE on the topic orders',
+      }
       const lines = []
       while (lines.length < 10 && !lines.at(-1)?.failure) lines.push((await live.next()).value!)
       expect(lines.at(-1)?.failure).toMatchObject(refused)

@@ -18,8 +18,8 @@ export const etcd = {
     registeredAs: 'etcd',
     contents: 'keys and values',
     readyField: 'store',
-    clients: 'clients of etcd',
-    protection: 'the Kafka listeners would refuse it, or a login is enabled (docs/guides/kv.md)',
+    clients: 'etcd clients',
+    protection: 'the Kafka listeners would reject it, or authentication is enabled (docs/guides/kv.md)',
     // etcd has its probes and its metrics on both of its ports.
     servesMetrics: true,
     healthPaths: /^\/(?:health|(?:livez|readyz)(?:\/\w+)?)$/,

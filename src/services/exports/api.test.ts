@@ -39,7 +39,7 @@ test('each operation needs its rights, and an address list those to read and wri
       ['DELETE /volumes/db', undefined, 'DELETE'],
     ] as const) {
       for (const right of needed.split(' '))
-        expect((await as(right)(line, input)).message, line).toContain(`needs the right ${right}`)
+        expect((await as(right)(line, input)).message, line).toContain(`needs the permission ${right}`)
       expect((await as('DESCRIBE')('GET /volumes')).rows).toEqual([])
       expect(
         (await as(rights.find(one => !needed.includes(one) && one !== 'DESCRIBE')!)(line, input)).status,
@@ -65,7 +65,7 @@ test('one of two creations wins, and one that was cut off can be repeated or del
       expect((await call('GET /volumes/db')).size).toBe((statuses.indexOf(200) + 1) << 20)
       const logs = await fixture.cluster.served.get(1)!.blobLogs('volumes')
       for (const name of ['x', 'y']) await logs.create(name)
-      expect((await call('GET /volumes?after=db')).rows[0].problem).toContain('has not finished')
+      expect((await call('GET /volumes?after=db')).rows[0].problem).toContain('is still being created')
       expect((await call('PUT /volumes/x', SIZE)).status).toBe(200)
       expect((await call('DELETE /volumes/y')).status).toBe(200)
       expect((await call('GET /volumes')).rows).toMatchObject([{ name: 'db' }, { name: 'x', ...SIZE }])

@@ -27,28 +27,28 @@ const LIST_WAIT_MS = 2_000
 /** The errors after which a command has certainly not run. */
 const NOT_DONE = new Set(['LEADER_NOT_AVAILABLE', 'NOT_ENOUGH_REPLICAS', 'UNKNOWN_TOPIC_ID'])
 
-const NAME_RULE = `up to ${NAME_LENGTH_MAX} letters, digits, ., _ and -, and begins with a letter or a digit`
+const NAME_RULE = `up to ${NAME_LENGTH_MAX} letters, digits, ., _ and -, starting with a letter or a digit`
 export const nameSchema = v.pipe(
   v.string(),
   v.check(
     text => isExportName(text),
-    ({ input }) => `'${input}' is no name: one has ${NAME_RULE}`,
+    ({ input }) => `'${input}' is not a valid name: use ${NAME_RULE}`,
   ),
 )
 const range = v.pipe(
   v.string(),
   v.check(
     text => text.length < 64 && ipPrefixOf(text) !== undefined,
-    ({ input }) => `'${input}' is no IP address, and no range such as 10.0.0.0/24`,
+    ({ input }) => `'${input}' is not an IP address or a range such as 10.0.0.0/24`,
   ),
 )
 const flag = v.exactOptional(v.boolean())
 export const rulesSchema = v.pipe(
   v.array(v.strictObject({ range, isReadOnly: flag, trustsRoot: flag })),
-  v.maxLength(RULES_MAX, `a list has at most ${RULES_MAX} ranges`),
+  v.maxLength(RULES_MAX, `a list is limited to ${RULES_MAX} ranges`),
   v.check(
     rules => new Set(rules.map(rule => ipPrefixOf(rule.range))).size === rules.length,
-    'a range is in the list twice',
+    'a range is listed twice',
   ),
 )
 
@@ -137,7 +137,11 @@ export class ExportAdmin implements ExportAccess {
     const unlessUnfinished = (error: unknown) => {
       if (error instanceof CommandError) return undefined
       if (!(error instanceof KafkaError)) throw error
-      throw apiError(503, error.error, `nobody knows whether ${name} is in use: --force deletes it anyway`)
+      throw apiError(
+        503,
+        error.error,
+        `cannot determine whether ${name} is in use: --force deletes it anyway`,
+      )
     }
     const { holder } = (isForced ? undefined : await kind.describe(log).catch(unlessUnfinished)) ?? {}
     if (holder?.hasLease)
@@ -146,7 +150,7 @@ export class ExportAdmin implements ExportAccess {
   }
 
   #soon<Output>(work: Promise<Output>): Promise<Output> {
-    const late = () => new KafkaError('LEADER_NOT_AVAILABLE', 'its leader does not answer')
+    const late = () => new KafkaError('LEADER_NOT_AVAILABLE', 'its leader is not responding')
     return withTimeout(this.#context.host.clock, LIST_WAIT_MS, work, late, 'list-exports')
   }
 
@@ -157,12 +161,12 @@ export class ExportAdmin implements ExportAccess {
   async #logged({ topic }: BlobLog<BlobMachine>, change: string, outcome: Promise<unknown>): Promise<object> {
     const output = await outcome.catch(error => {
       if (!(error instanceof KafkaError) || NOT_DONE.has(error.error)) throw error
-      const advice = 'look with `describe` before you try again'
-      throw apiError(504, 'OUTCOME_UNKNOWN', `the change may have happened (${error.message}): ${advice}`)
+      const advice = 'check with `describe` before you try again'
+      throw apiError(504, 'OUTCOME_UNKNOWN', `the change may have been applied (${error.message}): ${advice}`)
     })
     const { user, host: client } = this.#principal
     const fields = { event: 'export-change', topic, change, user, client }
-    this.#context.host.logger.info(fields, `a user has changed a ${this.#context.kind.noun}`)
+    this.#context.host.logger.info(fields, `a user changed a ${this.#context.kind.noun}`)
     return output ?? {}
   }
 

@@ -79,7 +79,7 @@ async function* checkFile(index: KeyValueEngine, { number, reference, count, siz
   }
   if (blocks !== count) yield `file ${number} has ${blocks} of ${count} blocks`
   if (end > size && !(await index.get(fileKeyOf('g', reference))))
-    yield `file ${number} has data after its end`
+    yield `file ${number} has data beyond its end`
   if (blocks > 0) await index.write([{ type: 'put', key: scratchKey('*', reference), value: NO_VALUE }])
 }
 

@@ -20,7 +20,7 @@ export function runFileSystemJobs(leadership: BlobLeadership<FileSystemMachine>,
 function expiry(clock: Clock): LeaderJob<FileSystemMachine> {
   let noted: { offset: number; dueAt: number } | undefined
   return {
-    name: 'the deletion of old answers',
+    name: 'the deletion of old replies',
     delayAfter: key => (hasLetter(key, 'r') ? ANSWER_MS : undefined),
     async run(files, signal) {
       if (noted && clock.mono() < noted.dueAt) return noted.dueAt - clock.mono()

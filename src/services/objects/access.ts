@@ -12,7 +12,8 @@ import { createBucket, requireBucket, requireBucketName } from './store/buckets.
 import { awaitEvents } from './store/relay.ts'
 
 const NEEDS_KEY_TEXT =
-  'the object store demands an access key, and you have not logged in: use an S3 client with a key, or give the listeners a login'
+  'the object store requires an access key, and you are not authenticated: use an S3 client with a ' +
+  'key, or enable authentication on the listeners'
 
 export function accessFor({ host, buckets }: S3Context, { principal, request }: ObjectCaller): ObjectAccess {
   // The demo has ACLs but no logins, and only invented data. Its ACLs still apply.
@@ -23,7 +24,7 @@ export function accessFor({ host, buckets }: S3Context, { principal, request }: 
       throw apiError(
         403,
         'AccessDenied',
-        `the user ${principal.user} needs the right ${right} on the topic __bucket.${name}`,
+        `the user ${principal.user} needs the permission ${right} on the topic __bucket.${name}`,
       )
   }
   const using = async <Result>(

@@ -20,6 +20,7 @@ export async function warnOfOwnEndpoint({
   if (membership.addresses().some(own => own.port === port && ips.includes(plain(own.host))))
     logger.warn(
       { event: 'remote-is-local', endpoint: url.origin },
-      "loggerhead.remote.endpoint is this cluster's own S3 port: tiered records then free no space, and are lost together with the cluster; use a store elsewhere",
+      "loggerhead.remote.endpoint is this cluster's own S3 port, so tiering frees no space and tiered " +
+        'records would be lost with the cluster; use an external object store',
     )
 }

@@ -67,12 +67,12 @@ export class RegistryAccess implements SchemaAccess {
         const schema = findVersion(view.state, name, LATEST_VERSION, false)?.schema
         if (!schema) throw subjectNotFound(name)
         if (schema.definition.ruleSet)
-          throw new RegistryError('NOT_PERMITTED', `${name} has rules, which only a serializer runs`)
+          throw new RegistryError('NOT_PERMITTED', `${name} has rules, which only a serializer can run`)
         return { id: schema.id, source: this.#sourceOf(view, schema) }
       })
       const result = await analyzer.runFor(signal, encodePayload, { ...found, json: text, message })
       if ('bytes' in result) return result.bytes
-      throw new RegistryError('BAD_REQUEST', `the JSON does not fit ${subject}: ${result.fault}`)
+      throw new RegistryError('BAD_REQUEST', `the JSON does not match ${subject}: ${result.fault}`)
     })
   }
 
@@ -122,7 +122,7 @@ export function localRequestOf(method: string, url: string, fields: object | und
   const read = async (bytesMax: number) => {
     const bytes = Buffer.from(JSON.stringify(fields ?? null))
     if (bytes.length <= bytesMax) return bytes
-    throw new HttpError(jsonResponse(413, { error: `the request has more than ${bytesMax} bytes` }))
+    throw new HttpError(jsonResponse(413, { error: `the request exceeds ${bytesMax} bytes` }))
   }
   return { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
 }

@@ -125,7 +125,8 @@ export class ThreadedAnalyzer {
     if (!isSchemaType(type))
       throw new RegistryError(
         'INVALID_SCHEMA',
-        `schemaType is ${JSON.stringify(type.slice(0, 100))}, and must be one of ${SCHEMA_TYPES.join(', ')}`,
+        `schemaType is ${JSON.stringify(type.slice(0, 100))}, but must be one of ` +
+          `${SCHEMA_TYPES.join(', ')}`,
       )
     const needed = dependencies.map(({ name, version }) => ({ name, definition: version.schema.definition }))
     const ofNeeded =
@@ -159,7 +160,7 @@ export class ThreadedAnalyzer {
     )
     const bytes = Buffer.byteLength(text)
     if (bytes > this.#limits.schemaBytesMax) {
-      const problem = `in the form in which it is stored, the schema has ${bytes} bytes`
+      const problem = `in its stored form, the schema has ${bytes} bytes`
       throw limitError(
         'SCHEMA_TOO_LARGE',
         this.#limits,
@@ -237,7 +238,7 @@ export class ThreadedAnalyzer {
     const what =
       output.limit === 'depthMax'
         ? 'the schema is nested too deeply'
-        : 'the work on the schema takes too many steps'
+        : 'processing the schema takes too many steps'
     throw limitError('INVALID_SCHEMA', this.#limits, output.limit, what, 'simplify it')
   }
 
@@ -249,8 +250,7 @@ export class ThreadedAnalyzer {
   ): Promise<Output> {
     return this.#tasks.run(() => {
       if (this.#clock.mono() <= deadlineMs && !signal?.aborted) return this.#forRequests.run(task, input)
-      const text =
-        'the work on the schema has not ended in time: try again, or choose a level that is not transitive'
+      const text = 'processing the schema timed out: try again, or choose a level that is not transitive'
       throw new RegistryError('TIMEOUT', text)
     })
   }

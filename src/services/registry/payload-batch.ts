@@ -83,7 +83,7 @@ export class PayloadBatch {
       const { batchIndex, part, tagged } = payloads[payload]!
       const reason = limit
         ? `cannot be checked within ${findLimitSetting(limit) ?? `${FIXED_LIMITS.depthMax} levels of nesting`}`
-        : `does not fit its schema ${tagged.schema.id}: ${fault.slice(0, 500)}`
+        : `does not match its schema ${tagged.schema.id}: ${fault.slice(0, 500)}`
       return { batchIndex, reason: `its ${part} ${reason}` }
     })
   }

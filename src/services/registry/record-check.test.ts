@@ -141,7 +141,7 @@ test.each([
   playWith({ 'loggerhead.schema.validation.payload': 'true' }, async fixture => {
     await fixture.register(1, 'orders-value', schema)
     const records = payloads.map(payload => ({ value: tagged(1, Buffer.from(payload), indexes) }))
-    const misfit = expect.stringContaining('its value does not fit its schema 1: ')
+    const misfit = expect.stringContaining('its value does not match its schema 1: ')
     expect(faultsOf(await fixture.produce(2, 'orders', records))).toEqual({ 1: misfit, 2: misfit })
     expect(await fixture.produce(2, 'orders', records.slice(0, 1))).toMatchObject({ errorCode: 0 })
   }),

@@ -143,7 +143,7 @@ export class RecordCheck {
     this.#logger.limited(
       `schema-check ${rules.topic}`,
       fields,
-      `${rules.topic} has refused a batch: ${error.message}`,
+      `${rules.topic} rejected a batch: ${error.message}`,
     )
     throw error
   }
@@ -202,7 +202,10 @@ export class RecordCheck {
       schema.definition.schemaType === 'PROTOBUF' && (!isByTopic || rules.checksPayloads),
     )
     if (!prefix)
-      return `has the schema ${id}, but not the indexes of a message, which the serializer of kafkajs leaves out: use another one, or check only ids by the topic's name`
+      return (
+        `has the schema ${id}, but no message indexes, which the kafkajs serializer omits: use another ` +
+        'serializer, or check only ids by topic name'
+      )
     const at = part === 'key' ? cursor.keyAt : cursor.valueAt
     const tagged = {
       schema,

@@ -110,8 +110,9 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
 function healthOf({ obstacle, state: { skipped } }: SchemaStore): HealthCheck[] {
   if (!obstacle && skipped.size === 0) return []
   const reason = obstacle
-    ? `takes no writes: ${obstacle}`
-    : `_schemas has skipped records, at offset ${[...skipped.values()].join(', ')}: produce a good record or a tombstone with each key`
+    ? `is rejecting writes: ${obstacle}`
+    : `_schemas has skipped records, at offset ${[...skipped.values()].join(', ')}: produce a valid ` +
+      'record or a tombstone with each key'
   return [{ name: 'schemas', ok: true, reason }]
 }
 
@@ -119,7 +120,7 @@ function healthOf({ obstacle, state: { skipped } }: SchemaStore): HealthCheck[] 
 function healthOfIds({ state }: SchemaStore, wallMs: number): HealthCheck[] {
   const lead = Math.max(0, ...state.highestIds.values()) - clockValue(wallMs, 1)
   if (lead <= 0 || lead > LEAD_SECONDS_MAX) return []
-  const reason = `ids are ahead of the clock: a restore or a deletion of _schemas in the next ${lead} s could give some out again`
+  const reason = `ids are ahead of the clock: a restore or a deletion of _schemas in the next ${lead} s could reuse some`
   return [{ name: 'schema ids', ok: true, reason }]
 }
 

@@ -20,7 +20,7 @@ export async function* checkVolume(index: KeyValueEngine): AsyncGenerator<string
   for await (const { key, value } of index.scan(letterRange('d'))) {
     const [block, bytes] = [key.readUIntBE(1, 5), value.readUInt32BE()]
     if (bytes !== 0 && bytes !== VOLUME_BLOCK_BYTES) yield `block ${block} has ${bytes} bytes`
-    if (block * VOLUME_BLOCK_BYTES >= size) yield `block ${block} is after the end`
+    if (block * VOLUME_BLOCK_BYTES >= size) yield `block ${block} is beyond the end`
     if (key.compare(blockKey(block, generation)) < 0) yield `block ${block} is newer than the header`
   }
 }

@@ -8,12 +8,12 @@ const size = v.pipe(
   v.number(),
   v.check(
     bytes => bytes > 0 && bytes <= VOLUME_BYTES_MAX && bytes % 512 === 0,
-    ({ input }) => `${input} bytes are no multiple of 512 between 512 bytes and 1 PiB`,
+    ({ input }) => `${input} bytes is not a multiple of 512 between 512 bytes and 1 PiB`,
   ),
 )
 const rules = v.pipe(
   rulesSchema,
-  v.check(all => !all.some(rule => rule.trustsRoot), 'a volume has no users, so root means nothing'),
+  v.check(all => !all.some(rule => rule.trustsRoot), 'a volume has no users, so root does not apply'),
 )
 const named = v.strictObject({ name: nameSchema })
 

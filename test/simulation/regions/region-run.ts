@@ -229,5 +229,5 @@ class RegionRun {
 async function findProblem(store: KvStore): Promise<string | undefined> {
   const regions = await store.regions.list()
   const unsound = regions.find(({ problem, bytes }) => problem !== undefined || bytes === undefined)
-  return unsound && `region ${unsound.id}: ${unsound.problem ?? 'its leader does not answer'}`
+  return unsound && `region ${unsound.id}: ${unsound.problem ?? 'its leader is not responding'}`
 }

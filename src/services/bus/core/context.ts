@@ -38,7 +38,7 @@ export class Bus {
     let part = this.#parts.get(of) as Instance | undefined
     if (!part) {
       // Nobody would close a part that is created after the stop.
-      if (this.signal.aborted) throw new KafkaError('BROKER_NOT_AVAILABLE', 'the broker stops')
+      if (this.signal.aborted) throw new KafkaError('BROKER_NOT_AVAILABLE', 'the broker is shutting down')
       part = new of(this)
       this.#parts.set(of, part)
     }

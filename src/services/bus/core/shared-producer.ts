@@ -213,7 +213,7 @@ export class SharedProducer {
   /** A user gets no more than stays free, so one who is throttled or stuck leaves room for the others. */
   #reserve(session: Session, bytes: number): void {
     if (session.bytes >= this.#host.settings.value(BUFFER_SETTING) - this.#bytes) {
-      const problem = 'too many records wait for their commit'
+      const problem = 'too many records are waiting to be committed'
       const reason = reportLimit(this.#host, BUFFER_SETTING, problem, 'try again later')
       throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
     }
@@ -223,7 +223,7 @@ export class SharedProducer {
 }
 
 export function unknownPartition({ name, partitions }: TopicImage, partition: number): KafkaError {
-  const reason = `topic ${name} has ${partitions.length} partitions, so there is none with number ${partition}`
+  const reason = `topic ${name} has ${partitions.length} partitions, so partition ${partition} does not exist`
   return new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', reason)
 }
 

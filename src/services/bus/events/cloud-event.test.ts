@@ -65,15 +65,15 @@ describe('an event in the JSON format', () => {
 
   test.each([
     ['"id":"2"', 'id must occur only once'],
-    ['"__proto__":"x"', '"__proto__" is no name'],
+    ['"__proto__":"x"', '"__proto__" is not a valid attribute name'],
     ['"time":"2030-02-30T00:00:00Z"', 'time must be a time'],
     ['"subject":5', 'subject must be a string'],
     ['"count":2147483648', 'count must be a string, a boolean or a 32-bit integer'],
-    ['"note":"a\\r\\nb"', 'note must have no control characters'],
-    ['"note":"\\ud800"', 'note must have no control characters'],
+    ['"note":"a\\r\\nb"', 'note must not contain control characters'],
+    ['"note":"\\ud800"', 'note must not contain control characters'],
     ['"datacontenttype":"json"', 'datacontenttype must be a media type'],
     ['"data_base64":"A*8="', 'data_base64 must be'],
-    ['"data":1,"data_base64":"AA=="', 'exclude each other'],
+    ['"data":1,"data_base64":"AA=="', 'are mutually exclusive'],
     ['"data":{]', 'must be a JSON object'],
   ])('with %s is refused', (members, message) => {
     expect(() => parseStructured(jsonWith(members))).toThrow(message)

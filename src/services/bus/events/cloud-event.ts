@@ -93,7 +93,9 @@ export function cloudEventOf(
     logger.limited(
       `event-truncated ${topic}`,
       { event: 'event-truncated', topic, partition, offset },
-      `the event at offset ${offset} of ${topic}-${partition} may lack attributes, because its headers, key or envelope exceed the limits of the event bus. A Kafka client gets the whole record`,
+      `the event at offset ${offset} of ${topic}-${partition} may be missing attributes, because its ` +
+        'headers, key or envelope exceed the limits of the event bus. Kafka clients still receive the ' +
+        'whole record',
     )
   }
   return { attributes, data }
@@ -328,11 +330,11 @@ function dataOf(payloads: ReadonlyMap<string, string>, attributes: Map<string, s
   const [json, encoded] = [payloads.get('data'), payloads.get('data_base64')]
   if (encoded !== undefined) {
     if (json !== undefined && json !== 'null')
-      throw new InvalidEvent('data and data_base64 exclude each other')
+      throw new InvalidEvent('data and data_base64 are mutually exclusive')
     const text: unknown = JSON.parse(encoded)
     if (typeof text === 'string' && text.length % 4 === 0 && BASE64.test(text))
       return Buffer.from(text, 'base64')
-    throw new InvalidEvent('data_base64 must be a string in base64, with padding')
+    throw new InvalidEvent('data_base64 must be a base64 string with padding')
   }
   if (json === undefined) return null
   // Only the JSON format implies this type, so other formats must state it.
@@ -383,14 +385,14 @@ function add(attributes: Map<string, string>, name: string, value: string): void
 
 function requireComplete(attributes: Map<string, string>): Map<string, string> {
   const missing = REQUIRED.find(name => !attributes.has(name))
-  if (missing) throw new InvalidEvent(`${missing} is missing: a CloudEvent needs ${REQUIRED.join(', ')}`)
+  if (missing) throw new InvalidEvent(`${missing} is missing: a CloudEvent requires ${REQUIRED.join(', ')}`)
   return attributes
 }
 
 /** Returns what is wrong with an attribute, if anything. */
 function faultOf(name: string, value: string): string | undefined {
-  if (!NAME.test(name) || name === 'data') return 'is no name for an attribute: use a to z and 0 to 9'
-  if (FORBIDDEN.test(value)) return 'must have no control characters'
+  if (!NAME.test(name) || name === 'data') return 'is not a valid attribute name: use a to z and 0 to 9'
+  if (FORBIDDEN.test(value)) return 'must not contain control characters'
   if (name === 'specversion' && value !== '1.0') return 'must be 1.0'
   if (name === 'time' && !isTime(value)) return 'must be a time such as 2030-01-31T12:00:00Z'
   if (name === 'datacontenttype' && !MEDIA_TYPE.test(value)) return 'must be a media type such as text/plain'

@@ -24,12 +24,12 @@ const TASK_EVENTS_MAX = 500
 
 const texts = v.pipe(
   v.record(
-    v.pipe(v.string(), v.regex(/^[a-z0-9]+$/, 'the name of an attribute has only a-z and 0-9')),
+    v.pipe(v.string(), v.regex(/^[a-z0-9]+$/, 'an attribute name may contain only a-z and 0-9')),
     v.string(),
   ),
-  v.minEntries(1, 'name at least one attribute'),
+  v.minEntries(1, 'specify at least one attribute'),
 )
-const ONE_FIELD = 'a condition has exactly one of exact, prefix, suffix, all, any, not and cel'
+const ONE_FIELD = 'a condition must have exactly one of exact, prefix, suffix, all, any, not and cel'
 const nested: v.GenericSchema<FilterCondition> = v.lazy(() => condition)
 const several = v.pipe(v.array(nested), v.minLength(1))
 const condition = v.pipe(
@@ -64,12 +64,12 @@ function validateShape(input: unknown): string | undefined {
     if (typeof value === 'string') characters += value.length
     if (typeof value !== 'object' || value === null) continue
     for (const [name, member] of Object.entries(value)) {
-      if (['__proto__', 'constructor', 'prototype'].includes(name)) return `a filter cannot name ${name}`
-      if (values.push(member) > VALUES_MAX) return `a filter has at most ${VALUES_MAX} values`
+      if (['__proto__', 'constructor', 'prototype'].includes(name)) return `a filter cannot refer to ${name}`
+      if (values.push(member) > VALUES_MAX) return `a filter is limited to ${VALUES_MAX} values`
       characters += name.length
     }
   }
-  return characters > CHARACTERS_MAX ? `a filter has at most ${CHARACTERS_MAX} characters` : undefined
+  return characters > CHARACTERS_MAX ? `a filter is limited to ${CHARACTERS_MAX} characters` : undefined
 }
 
 export class EventFilter {

@@ -182,14 +182,18 @@ export class IdempotencyTable {
 
   #repeat(known: Entry, digest: string): number | Promise<number> {
     if (known.digest !== digest)
-      throw apiError(422, 'IDEMPOTENCY_KEY_REUSED', 'Idempotency-Key: other events were sent with this key')
+      throw apiError(
+        422,
+        'IDEMPOTENCY_KEY_REUSED',
+        'Idempotency-Key: this key was already used for different events',
+      )
     this.#repeats++
     return known.offset
   }
 
   #requireRoom(): void {
     if (this.#size < this.#host.settings.value(KEYS_SETTING)) return
-    const problem = 'the leader remembers too many keys'
+    const problem = 'the leader is tracking too many idempotency keys'
     const reason = reportLimit(this.#host, KEYS_SETTING, problem, 'try again later')
     throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
   }

@@ -42,17 +42,17 @@ const BODY_SETTING = 'loggerhead.events.request.max.bytes'
 const text = v.pipe(v.string(), v.minLength(1))
 const Input = v.strictObject({
   topic: topicName,
-  key: v.optional(v.pipe(v.string(), v.description('The key of the records that have no partitionkey.'))),
+  key: v.optional(v.pipe(v.string(), v.description('Record key for events that have no partitionkey.'))),
   partition: v.optional(
-    v.pipe(nonNegativeInteger, v.description('By default, the key chooses the partition.')),
+    v.pipe(nonNegativeInteger, v.description('Target partition. By default, it is chosen from the key.')),
   ),
 })
 const headers = {
   'Idempotency-Key': v.pipe(
     v.string(),
-    v.regex(/^[ -~]{1,255}$/, 'use 1 to 255 printable characters of ASCII'),
+    v.regex(/^[ -~]{1,255}$/, 'use 1 to 255 printable ASCII characters'),
     v.description(
-      'A retry with the same key within two minutes gets the first response, and writes nothing.',
+      'A retry with the same key within two minutes returns the original response and writes nothing.',
     ),
   ),
 }
@@ -82,14 +82,14 @@ interface Part {
 
 export const publishRoutes = {
   'POST /topics/:topic': route({
-    summary: 'Stores any body, or CloudEvents in binary, structured or batch mode.',
+    summary: 'Publishes an arbitrary body, or CloudEvents in binary, structured or batch mode.',
     input: Input,
     right: ({ topic }) => [onTopic(topic, AclOperation.WRITE)],
     headers,
     rawBodies: { [STRUCTURED_TYPE]: Event, [BATCH_TYPE]: v.array(Event), '*/*': undefined },
     responses: {
       200: {
-        description: 'The place of the record, after its commit. A batch gets the place of each event.',
+        description: 'The position of the committed record, or of each event in a batch.',
         schema: v.union([Stored, v.array(Stored)]),
       },
     },
@@ -148,7 +148,7 @@ async function readContent(request: HttpRequest, host: BusHost): Promise<Content
 function readBody(request: HttpRequest, host: BusHost): Promise<Buffer> {
   return request.body.read(host.settings.value(BODY_SETTING)).catch(error => {
     if (error.response?.status !== 413) throw error
-    const message = reportLimit(host, BODY_SETTING, 'the body is too large', 'send less')
+    const message = reportLimit(host, BODY_SETTING, 'the body is too large', 'send a smaller body')
     throw apiError(413, 'REQUEST_TOO_LARGE', message)
   })
 }

@@ -97,7 +97,7 @@ test('an event that arrives just after its receiver has gone goes to the next on
     expect(shown(await receive(fixture))).toEqual(['late#1'])
   }))
 
-test('a user needs the rights of a share consumer, and cannot use the receipt of another', () =>
+test('a user needs the permissions of a share consumer, and cannot use the receipt of another', () =>
   BusFixture.play(
     async fixture => {
       await fixture.console.createTopic('mails')
@@ -105,7 +105,10 @@ test('a user needs the rights of a share consumer, and cannot use the receipt of
       const [a] = await receive(fixture)
       expect((await settle(fixture.as('eve'), 'ack', a!)).status).toBe(409)
       const { status, json } = await fixture.as('eve').fetch(`${QUEUE}/receive`, { topics: ['mails'] })
-      expect([status, json.message]).toEqual([403, 'the user eve needs the right READ on the topic mails'])
+      expect([status, json.message]).toEqual([
+        403,
+        'the user eve needs the permission READ on the topic mails',
+      ])
       expect((await settle(fixture, 'ack', a!)).status).toBe(204)
     },
     { users: { eve: ['READ GROUP mailer'] } },

@@ -131,7 +131,7 @@ export class QueueMembers {
   async #join(key: string, principal: Principal, group: string, demand: Demand): Promise<QueueMember> {
     const { host, signal } = this.#bus
     const client = await host.topics.client(principal)
-    if (signal.aborted) throw apiError(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
+    if (signal.aborted) throw apiError(503, 'BROKER_NOT_AVAILABLE', 'the broker is shutting down')
     // Another request may have been faster. A client holds nothing before its first request.
     if (this.#members.has(key)) return this.#members.get(key)!
     this.#makeRoom(principal)
@@ -270,11 +270,12 @@ async function settle(
   const receipts = [...verdicts.keys()].filter(receipt => verdicts.get(receipt) !== 'done')
   if (receipts.length === 0) return { status: 204 }
   if (receipts.some(receipt => verdicts.get(receipt) === 'unknown')) {
-    const message = 'a broker has not confirmed these receipts, so their events may be delivered again'
+    const message = 'a broker did not confirm these receipts, so their events may be delivered again'
     return jsonResponse(503, { error: 'UNCONFIRMED', message, receipts })
   }
   const message =
-    'these receipts hold no lock of this user and group: it has expired, or they were used before'
+    'these receipts do not match a lock held by this user and group: the lock has expired, or they ' +
+    'were already used'
   return jsonResponse(409, { error: 'STALE_RECEIPT', message, receipts })
 }
 
@@ -303,11 +304,14 @@ export const queueRoutes = {
       onGroup(group, AclOperation.READ),
       ...topics.map(topic => onTopic(topic, AclOperation.READ)),
     ],
-    responses: { 200: { description: 'The events with their receipts, or none.', schema: Received } },
+    responses: { 200: { description: 'The events, if any, with their receipts.', schema: Received } },
     serve: receive,
   }),
-  'POST /queues/:group/ack': settling('accept', 'Finishes events.'),
-  'POST /queues/:group/release': settling('release', 'Gives events back, for another attempt.'),
-  'POST /queues/:group/reject': settling('reject', 'Gives up events. They go to the dead letters, if any.'),
-  'POST /queues/:group/extend': settling('renew', 'Locks events for a whole lock duration again.'),
+  'POST /queues/:group/ack': settling('accept', 'Acknowledges events as processed.'),
+  'POST /queues/:group/release': settling('release', 'Releases events for another delivery attempt.'),
+  'POST /queues/:group/reject': settling(
+    'reject',
+    'Rejects events. They go to the dead-letter topic, if there is one.',
+  ),
+  'POST /queues/:group/extend': settling('renew', 'Renews the lock on events for a full lock duration.'),
 }

@@ -27,7 +27,7 @@ const RETRY_MS = 1_000
 
 export const streamRoutes = {
   'GET /topics/:topic/stream': route({
-    summary: 'Follows a topic with Server-Sent Events. The header Last-Event-ID takes the place of from.',
+    summary: 'Streams a topic as Server-Sent Events. The Last-Event-ID header overrides from.',
     input: v.strictObject({
       topic: topicName,
       from: v.optional(
@@ -38,7 +38,7 @@ export const streamRoutes = {
         v.pipe(
           v.string(),
           v.description('A list of conditions in JSON.'),
-          v.parseJson(undefined, 'this is no JSON'),
+          v.parseJson(undefined, 'this is not valid JSON'),
           filtersSchema,
         ),
       ),
@@ -83,7 +83,7 @@ export const streamRoutes = {
   }),
 
   'POST /tickets': route({
-    summary: "Returns a ticket with which a browser follows one topic, with the caller's rights.",
+    summary: 'Returns a ticket that lets a browser stream one topic with the permissions of the caller.',
     body: v.strictObject({
       topic: topicName,
       seconds: v.optional(integerBetween(1, 86_400), 900),
@@ -115,7 +115,7 @@ function authenticate(request: HttpRequest, auth: HostAuth) {
 function startOf(lastEventId: string | undefined, from: string): StreamStart {
   const position = parseEventId(lastEventId || from)
   if (position) return position
-  if (lastEventId) throw apiError(400, 'INVALID_REQUEST', 'Last-Event-ID: this is no id of a stream')
+  if (lastEventId) throw apiError(400, 'INVALID_REQUEST', 'Last-Event-ID: this is not a valid event id')
   if (from === 'earliest' || from === 'latest') return from === 'earliest' ? OffsetSpec.START : OffsetSpec.END
   const timeMs = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.test(from) ? Date.parse(from) : Number.NaN
   if (timeMs >= 0) return timeMs

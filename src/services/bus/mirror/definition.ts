@@ -15,16 +15,16 @@ export const MirrorRequest = v.strictObject({
   prefix: v.pipe(
     v.string(),
     v.maxLength(1_024),
-    v.description('The beginning of the keys. Empty: all keys.'),
+    v.description('Key prefix to mirror. If empty, all keys are mirrored.'),
   ),
   topic: topicName,
 })
 
 const MirrorStatus = v.object({
   state: v.picklist(['starting', 'copying', 'following', 'failing']),
-  reason: v.optional(v.pipe(v.string(), v.description('Why it fails.'))),
-  revision: v.pipe(v.number(), v.description('The topic has all changes up to this revision.')),
-  lag: v.pipe(v.number(), v.description('The number of later revisions of the store.')),
+  reason: v.optional(v.pipe(v.string(), v.description('Why the mirror is failing.'))),
+  revision: v.pipe(v.number(), v.description('The topic contains all changes up to this revision.')),
+  lag: v.pipe(v.number(), v.description('Number of revisions by which the mirror lags behind the store.')),
 })
 export type MirrorStatus = v.InferOutput<typeof MirrorStatus>
 
@@ -33,7 +33,7 @@ export const DescribedMirror = v.object({
   prefix: v.string(),
   topic: v.string(),
   creator: v.string(),
-  broker: v.pipe(v.number(), v.description('The broker that runs it.')),
+  broker: v.pipe(v.number(), v.description('The broker that runs the mirror.')),
   status: MirrorStatus,
 })
 export type DescribedMirror = v.InferOutput<typeof DescribedMirror>

@@ -29,11 +29,14 @@ const Named = v.strictObject({ name: MirrorName })
 
 export const mirrorRoutes = {
   'PUT /mirrors/:name': route({
-    summary: 'Copies the keys with a prefix and their changes into a compacted topic.',
+    summary: 'Mirrors the keys under a prefix, and their changes, into a compacted topic.',
     input: Named,
     body: MirrorRequest,
     responses: {
-      200: { description: 'The mirror exists, and now runs as the caller.', schema: DescribedMirror },
+      200: {
+        description: 'The mirror already existed, and now runs as the caller.',
+        schema: DescribedMirror,
+      },
       201: { description: 'The new mirror.', schema: DescribedMirror },
     },
     // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
@@ -62,7 +65,7 @@ export const mirrorRoutes = {
   }),
 
   'GET /mirrors/:name': route({
-    summary: 'Says how far a mirror has come, or why it fails.',
+    summary: 'Returns the progress of a mirror, or the reason why it is failing.',
     input: Named,
     responses: { 200: { description: 'The mirror.', schema: DescribedMirror } },
     right: ({ name }) => [onGroup(mirrorGroupOf(name))],
@@ -72,9 +75,9 @@ export const mirrorRoutes = {
   }),
 
   'DELETE /mirrors/:name': route({
-    summary: 'Stops a mirror. Its topic stays.',
+    summary: 'Stops a mirror and keeps its topic.',
     input: Named,
-    responses: { 204: { description: 'The mirror writes no more.' } },
+    responses: { 204: { description: 'The mirror has stopped.' } },
     right: ({ name }) => [onGroup(mirrorGroupOf(name), AclOperation.DELETE)],
     async serve({ name }, call) {
       await remove.call(call.bus, name, {})

@@ -290,8 +290,10 @@ test('a mirror needs a compacted topic, a free name, and room', () =>
       const refusalOf = async (path: string, topic: string) =>
         (await fixture.fetch(`PUT ${path}`, { ...MIRROR, topic })).json.message
       await fixture.console.createTopic('plain')
-      expect(await refusalOf(PATH, 'plain')).toBe('topic: plain has cleanup.policy=delete, and needs compact')
-      expect(await refusalOf(PATH, '__kv')).toContain('needs the right READ on the topic __kv')
+      expect(await refusalOf(PATH, 'plain')).toBe(
+        'topic: plain has cleanup.policy=delete, but compact is required',
+      )
+      expect(await refusalOf(PATH, '__kv')).toContain('needs the permission READ on the topic __kv')
       await fixture.console.createTopic('__consumer_offsets')
       expect(await refusalOf(PATH, '__consumer_offsets')).toBe('topic: __consumer_offsets is internal')
       await create(fixture)
@@ -307,7 +309,10 @@ test('the creator needs rights on the topic, and others see the mirror only with
   play(
     async fixture => {
       const { status, json } = await fixture.as('ann').fetch(`PUT ${PATH}`, MIRROR)
-      expect([status, json.message]).toEqual([403, 'the user ann needs the right WRITE on the topic keys'])
+      expect([status, json.message]).toEqual([
+        403,
+        'the user ann needs the permission WRITE on the topic keys',
+      ])
       await create(fixture)
       expect((await fixture.as('ann').fetch(`DELETE ${PATH}`)).status).toBe(403)
       expect((await fixture.as('eve').fetch(`GET ${PATH}`)).status).toBe(403)

@@ -86,7 +86,11 @@ export class Mirror {
         const { message } = apiFailureOf(error, host)
         this.#reason = message
         const fields = { event: 'mirror-failed', mirror: name, error: message }
-        host.logger.limited(`mirror ${name}`, fields, `the mirror ${name} fails, and tries again: ${message}`)
+        host.logger.limited(
+          `mirror ${name}`,
+          fields,
+          `the mirror ${name} has failed and will retry: ${message}`,
+        )
         await this.#sleep(backoffMs(this.#retries++, BACKOFF))
       }
     }
@@ -139,7 +143,8 @@ export class Mirror {
     const { logger, backgroundWork: budget } = this.#bus.host
     const { name } = this.definition
     const fields = { event: 'mirror-copied-again', mirror: name, revision: target.revision }
-    const warn = (reason: string) => logger.warn(fields, `${reason}: the mirror ${name} copies again`)
+    const warn = (reason: string) =>
+      logger.warn(fields, `${reason}: the mirror ${name} is copying all keys again`)
     if (target.revision > 0) warn(`the store has lost the changes after revision ${target.revision}`)
     this.#phase = 'copying'
     await store.whenCurrent()

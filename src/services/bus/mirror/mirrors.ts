@@ -63,7 +63,7 @@ class MirrorWorker implements BusWorker {
     const definition = { ...wanted, id: present?.id ?? newUuid(host.random) }
     requireMirrorRights(definition, host.auth, (await host.unchecked.kv()).authorizer)
     if (present && (present.prefix !== wanted.prefix || present.topic !== wanted.topic)) {
-      const message = `the mirror ${wanted.name} exists with another prefix or topic: delete it first`
+      const message = `the mirror ${wanted.name} already exists with a different prefix or topic: delete it first`
       throw apiError(409, 'MIRROR_EXISTS', message)
     }
     if (!present) this.#bus.part(Mirrors).requireRoom(wanted.creator.user)
@@ -119,7 +119,11 @@ async function prepareTopic(host: BusHost, client: KafkaClient, topic: string): 
   }
   const policy = await settingOf(client, topic, 'cleanup.policy')
   if (policy !== undefined && policy !== 'compact')
-    throw apiError(400, 'INVALID_REQUEST', `topic: ${topic} has cleanup.policy=${policy}, and needs compact`)
+    throw apiError(
+      400,
+      'INVALID_REQUEST',
+      `topic: ${topic} has cleanup.policy=${policy}, but compact is required`,
+    )
 }
 
 export const holdHistory = brokerMethod(

@@ -39,7 +39,7 @@ export function requireMirrorRights(
 ): void {
   const { name, topic, creator: principal, storeUser, storeUserId = '' } = mirror
   if (!auth.canLogIn(principal))
-    throw apiError(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
+    throw apiError(403, 'FORBIDDEN', `the user ${principal.user} no longer exists`)
   const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: mirrorGroupOf(name) }
   const rights = [
     onTopic(topic, AclOperation.WRITE),
@@ -52,7 +52,7 @@ export function requireMirrorRights(
   if (authorizer.isOpenTo(principal.host) || (principal.proof === 'certificate' && authorizer.sharesKeys))
     return
   if (storeUser === undefined || auth.userIdOf(storeUser) !== storeUserId) {
-    const message = 'the key-value store demands a login: create the mirror as one of its users'
+    const message = 'the key-value store requires authentication: create the mirror as one of its users'
     throw apiError(403, 'STORE_LOGIN_REQUIRED', message)
   }
   if (
@@ -60,7 +60,7 @@ export function requireMirrorRights(
       .rightsOfUser(storeUser, principal.host)
       .readable.some(span => contains(span, spanOfMirror(mirror)))
   ) {
-    const message = `in the key-value store, ${storeUser} needs a role that may read the whole prefix`
+    const message = `in the key-value store, ${storeUser} needs a role with read permission on the whole prefix`
     throw apiError(403, 'PERMISSION_DENIED', message)
   }
 }

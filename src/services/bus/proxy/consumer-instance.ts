@@ -105,7 +105,7 @@ export class ConsumerInstance {
       if (source && old && Object.keys(source)[0] !== Object.keys(old)[0])
         throw proxyError(
           'ILLEGAL_STATE',
-          'topics, a pattern and an assignment exclude each other: unsubscribe',
+          'topics, a pattern and an assignment are mutually exclusive: unsubscribe first',
         )
       this.#stopReading()
       await this.#autoCommit('position')
@@ -278,7 +278,11 @@ export class ConsumerInstance {
       if (known < start) this.#skipDeleted(cursor, known, start)
       else if (known <= end) cursor.position = known
       else if (reset !== 'none') cursor.position = stable[index]![reset === 'earliest' ? 'start' : 'end']
-      else throw proxyError('ILLEGAL_STATE', `${cursor.topic}-${cursor.partition} has no valid offset: seek`)
+      else
+        throw proxyError(
+          'ILLEGAL_STATE',
+          `${cursor.topic}-${cursor.partition} has no valid offset: seek to one`,
+        )
       cursor.processed ??= cursor.position
     }
   }
@@ -288,7 +292,7 @@ export class ConsumerInstance {
     const { group, reset } = this.config
     const { topic, partition } = cursor
     const text = `offsets ${from} to ${start - 1} of ${topic}-${partition} were deleted before the group ${group} had read them`
-    if (reset === 'none') throw proxyError('ILLEGAL_STATE', `${text}: seek`)
+    if (reset === 'none') throw proxyError('ILLEGAL_STATE', `${text}: seek to a valid offset`)
     const fields = { event: 'proxy-records-skipped', group, topic, partition }
     this.#host.logger.limited('proxy-records-skipped', fields, text)
     cursor.position = start

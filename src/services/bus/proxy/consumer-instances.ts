@@ -67,7 +67,7 @@ export class ConsumerInstances {
     const { nodeId } = host.membership
     const name = chosen ?? `rest-consumer-${nodeId}-${host.random.bytes(16).toString('hex')}`
     const key = instanceKey(config.principal, config.group, name)
-    const taken = () => proxyError('INSTANCE_EXISTS', `the group has a consumer instance ${name} already`)
+    const taken = () => proxyError('INSTANCE_EXISTS', `the group already has a consumer instance ${name}`)
     if (this.#instances.has(key) || this.#claims.has(key)) throw taken()
     this.#requireRoom(config.principal)
     const claim = { isLost: false }
@@ -77,7 +77,7 @@ export class ConsumerInstances {
       const consumer = new ConsumerInstance(this.#bus, await host.topics.client(config.principal), config)
       if (claim.isLost || signal.aborted) {
         await consumer.close('processed')
-        throw claim.isLost ? taken() : new KafkaError('BROKER_NOT_AVAILABLE', 'the broker stops')
+        throw claim.isLost ? taken() : new KafkaError('BROKER_NOT_AVAILABLE', 'the broker is shutting down')
       }
       this.#instances.set(key, { consumer, expiry: this.#expireLater(key) })
       return name
@@ -99,7 +99,7 @@ export class ConsumerInstances {
       bytes > (this.#reserved.get(consumer) ?? 0) &&
       !others.allows(owner, bytes, limit * BYTES_PER_INSTANCE)
     ) {
-      const problem = 'the consumer instances of this broker name too many topics and partitions'
+      const problem = 'the consumer instances on this broker refer to too many topics and partitions'
       throw apiError(429, 'TOO_MANY_REQUESTS', reportLimit(host, LIMIT, problem, 'delete one'))
     }
     this.#reserved.set(consumer, bytes)
@@ -184,6 +184,6 @@ export class ConsumerInstances {
 }
 
 function notFound() {
-  const reasons = 'it ends with its broker, or after 5 minutes without a request'
+  const reasons = 'an instance is lost when its broker stops, or after 5 minutes without a request'
   return proxyError('INSTANCE_NOT_FOUND', `you have no such consumer instance: ${reasons}`)
 }

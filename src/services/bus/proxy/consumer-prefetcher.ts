@@ -145,7 +145,7 @@ export class ConsumerPrefetcher {
     const { topic, records } = batch
     const cursor = this.#cursors.get(topicPartitionKey(batch))!
     if (this.#client.view.topicIdOf(topic) !== cursor.topicId)
-      throw new KafkaError('UNKNOWN_TOPIC_ID', `${topic} was created again`)
+      throw new KafkaError('UNKNOWN_TOPIC_ID', `${topic} was recreated`)
     // The markers of transactions would otherwise count as lag.
     if (records.length === 0 && this.#records.length === 0) cursor.position = batch.nextOffset
     for (const record of records) {

@@ -263,7 +263,7 @@ async function poll(
 ): Promise<Result> {
   const { format, waitMs } = consumer.config
   if (accepted !== format)
-    throw proxyError('WRONG_FORMAT', `this instance needs Accept: application/vnd.kafka.${format}.v2+json`)
+    throw proxyError('WRONG_FORMAT', `this instance requires Accept: application/vnd.kafka.${format}.v2+json`)
   const { timeout, max_bytes: bytesMax } = checkInput(query, pollQuery)
   const timeoutMs = timeout > 0 ? Math.min(timeout, waitMs) : waitMs
   return consumer.poll(timeoutMs, bytesMax > 0 ? bytesMax : Infinity, async records => {
@@ -304,7 +304,7 @@ async function readBody({ request }: ProxyCall): Promise<string | undefined> {
   if (bytes.length === 0) return undefined
   if (!formatOf(request.header('content-type')))
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/vnd.kafka.v2+json')
-  if (!isJson(bytes)) throw proxyError('INVALID_REQUEST', 'the body is not JSON')
+  if (!isJson(bytes)) throw proxyError('INVALID_REQUEST', 'the body is not valid JSON')
   const text = String(bytes).trim()
   return text === 'null' ? undefined : text
 }
@@ -313,12 +313,11 @@ function checkBody<Schema extends v.ObjectSchema<v.ObjectEntries, undefined>>(
   json: string | undefined,
   schema: Schema,
 ) {
-  if (json === undefined) throw proxyError('INVALID_FIELD', 'the request needs a body')
+  if (json === undefined) throw proxyError('INVALID_FIELD', 'the request requires a body')
   const body = JSON.parse(json)
   if (Array.isArray(body)) throw proxyError('INVALID_REQUEST', 'the body must be an object')
   const checked = checkInput(body, schema)
   const unknown = Object.keys(body).find(field => !Object.hasOwn(schema.entries, field))
-  if (unknown !== undefined)
-    throw proxyError('INVALID_FIELD', `${unknown.slice(0, 100)}: there is no such field`)
+  if (unknown !== undefined) throw proxyError('INVALID_FIELD', `${unknown.slice(0, 100)}: unknown field`)
   return checked
 }

@@ -34,7 +34,7 @@ export function objectOf(
   if (!isJsonObject(json)) throw invalid(field, 'an object')
   for (const name of json.keys())
     if (!known.includes(name))
-      throw proxyError(error, `${field} may not have the field ${name.slice(0, 100)}`)
+      throw proxyError(error, `${field} must not contain the field ${name.slice(0, 100)}`)
   return json
 }
 
@@ -71,7 +71,7 @@ export function fieldBytesOf(
   // needed for a text without padding.
   if (bytes.toString('base64') === text) return bytes
   const unpadded = text.length - (text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0)
-  if (!BASE64.test(text) || unpadded % 4 === 1) throw invalid(field, 'in base64')
+  if (!BASE64.test(text) || unpadded % 4 === 1) throw invalid(field, 'base64-encoded')
   return bytes
 }
 

@@ -108,7 +108,7 @@ async function findPartition(client: KafkaClient, call: ProxyCall): Promise<Know
   const { name, partitions } = await findTopic(client, call)
   const found = partitions.find(({ partition }) => String(partition) === call.parameters.partition)
   if (found) return found
-  throw proxyError('PARTITION_NOT_FOUND', `${name} has only the partitions 0 to ${partitions.length - 1}`)
+  throw proxyError('PARTITION_NOT_FOUND', `${name} has only partitions 0 to ${partitions.length - 1}`)
 }
 
 function partitionJson({ partition, leader, replicas, inSync }: KnownPartition) {

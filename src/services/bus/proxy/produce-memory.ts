@@ -23,7 +23,7 @@ export class ProduceMemory {
     let heldBytes = 0
     return bytes => {
       if (!this.#quota.allows(owner, bytes - heldBytes, BYTES_MAX - bytes))
-        throw apiError(503, 'UNAVAILABLE', 'too many records wait for this broker: try again later')
+        throw apiError(503, 'UNAVAILABLE', 'too many records are pending on this broker: try again later')
       this.#quota.add(owner, bytes - heldBytes)
       heldBytes = bytes
     }

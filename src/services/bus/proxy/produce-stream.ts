@@ -69,7 +69,7 @@ export async function produceStream(call: ProxyCall): Promise<HttpResponse> {
         await bus.host.backgroundWork.pause()
         if (splitter.failure) throw splitter.failure
       }
-      if (splitter.isInObject) throw proxyError('INVALID_REQUEST', 'the body ends within a record')
+      if (splitter.isInObject) throw proxyError('INVALID_REQUEST', 'the body ends in the middle of a record')
     } catch (error) {
       if (!request.signal.aborted) await write(lineOf(proxyErrorOf(error, bus.host).body))
     } finally {

@@ -46,11 +46,11 @@ async function readAndStore(call: ProxyCall, hold: HoldBytes): Promise<HttpRespo
   const type = request.header('content-type')
   const format = formatOf(type)
   if (!format || type!.includes(V2)) {
-    const message = 'the Content-Type must name the format, as in application/vnd.kafka.json.v2+json'
+    const message = 'the Content-Type must specify the format, as in application/vnd.kafka.json.v2+json'
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', message)
   }
   if (!/^\d{1,9}$/.test(parameters.partition ?? '0'))
-    throw apiError(404, 'NOT_FOUND', 'a partition is a number')
+    throw apiError(404, 'NOT_FOUND', 'the partition must be a number')
   const { fields, records } = await readRecords(
     call,
     parserOf(await request.body.read(JSON_BYTES_MAX)),
@@ -114,7 +114,7 @@ async function readRecords(
   }
   for (const name of parser.members()) {
     if (!FIELDS.includes(name) || fields.has(name))
-      throw proxyError('INVALID_FIELD', `${name.slice(0, 100)}: there is no such field, or it comes twice`)
+      throw proxyError('INVALID_FIELD', `${name.slice(0, 100)}: unknown or duplicate field`)
     fields.set(name, name === 'records' ? null : readScalar(parser))
     if (name !== 'records') continue
     for (const record of parser.elements(draftOf)) {
@@ -127,7 +127,7 @@ async function readRecords(
     }
   }
   parser.end()
-  if (records.length === 0) throw proxyError('INVALID_FIELD', 'records: the request needs at least one')
+  if (records.length === 0) throw proxyError('INVALID_FIELD', 'records: at least one is required')
   return { fields, records }
 }
 
@@ -149,7 +149,7 @@ async function encodePart(
   const id = integerOf(fields.get(`${part}_schema_id`), `${part}_schema_id`)
   if (text === undefined && id === undefined) {
     if (records.every(record => record[part] === null)) return null
-    const message = `a record has a ${part}, so the request needs ${part}_schema or ${part}_schema_id`
+    const message = `a record has a ${part}, so the request requires ${part}_schema or ${part}_schema_id`
     throw proxyError(part === 'key' ? 'KEY_SCHEMA_MISSING' : 'VALUE_SCHEMA_MISSING', message)
   }
   const schema = await findSchema(call, part, {

@@ -64,5 +64,5 @@ export function openProxy(bus: Bus): HttpHandler {
 function unknownRoute(methods: readonly string[]): HttpError {
   const allow = methods.join(', ')
   if (allow) return apiError(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
-  return apiError(404, 'NOT_FOUND', 'the REST Proxy has no such route, and the event bus is below /events/v1')
+  return apiError(404, 'NOT_FOUND', 'the REST Proxy has no such route; the event bus is under /events/v1')
 }

@@ -54,7 +54,7 @@ export async function renderRecords(
       if (count > 0) break
       const fault = 'fault' in key ? `key ${key.fault}` : `value ${'fault' in value && value.fault}`
       const place = `at offset ${record.offset} of ${topic}-${partition}`
-      throw proxyError('UNREADABLE_RECORD', `${place}, the ${fault}: seek past it, or use the format binary`)
+      throw proxyError('UNREADABLE_RECORD', `${place}, the ${fault}: seek past it, or use the binary format`)
     }
     // The name of a topic needs no escapes.
     text += `${count++ > 0 ? ',' : ''}{"topic":"${topic}"`

@@ -64,14 +64,14 @@ export async function findSchema(
 ): Promise<FoundSchema> {
   const { bus, principal, request } = call
   if ([choice.text, choice.id, choice.version].filter(one => one !== undefined).length > 1)
-    throw proxyError('INVALID_REQUEST', `${part}: a schema, its id and its version exclude each other`)
+    throw proxyError('INVALID_REQUEST', `${part}: a schema, its id and its version are mutually exclusive`)
   const registry = await bus.host.use(SchemaRegistry, { principal, signal: request.signal })
   try {
     const subject = choice.subject ?? (await subjectOf(call, registry, part, choice))
     const { id, version, ruleSet } = await findVersion(registry, subject, choice)
     // A rule may encrypt a field, which would otherwise be stored in plain text.
     if (ruleSet)
-      throw proxyError('SERIALIZATION_FAILED', `${subject} has rules, which only a serializer runs`)
+      throw proxyError('SERIALIZATION_FAILED', `${subject} has rules, which only a serializer can run`)
     return { subject, id, version, source: await sourceOf(registry, id, subject) }
   } catch (thrown) {
     if (!(thrown instanceof HttpError)) throw thrown

@@ -28,7 +28,7 @@ export async function planJob(
   )
   if (partitions.length === 0) throw invalid(`partition: there is no partition ${range.partition}`)
   if (partitions.length > 1 && (typeof range.from === 'number' || typeof range.to === 'number'))
-    throw invalid('partition: an offset belongs to one partition, so name the topic and the partition')
+    throw invalid('partition: an offset belongs to one partition, so specify the topic and the partition')
   const bounds = await readBounds(client, partitions, 'read-committed')
   const resolve = (limit: ReplayRange['from'], side: 'start' | 'end') => {
     if (typeof limit === 'string') return offsetsAt(client, bounds, { at: 'time', timeMs: Date.parse(limit) })

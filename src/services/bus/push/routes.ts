@@ -121,7 +121,7 @@ const actions = {
     serve: one => one.describe(),
   }),
   'DELETE /subscriptions/:name': action('delete', {
-    summary: 'Deletes a subscription with its waiting retries. Its dead letters stay.',
+    summary: 'Deletes a subscription and its pending retries. Its dead letters are kept.',
     status: 204,
     response: { description: 'The subscription is deleted.' },
     serve: (one, principal) => one.delete(principal).then(() => ({})),
@@ -135,17 +135,17 @@ const actions = {
     serve: (one, principal) => one.resume(principal),
   }),
   'POST /subscriptions/:name/retry': action('retry', {
-    summary: 'Makes all waiting retries due, and ends the wait for a sink that has failed.',
+    summary: 'Runs all pending retries now, and ends the backoff for a failed sink.',
     serve: (one, principal) => one.retry(principal),
   }),
   'POST /subscriptions/:name/replay': action('replay', {
-    summary: 'Sends a range of the topics again.',
+    summary: 'Replays a range of events from the topics.',
     body: rangeSchema,
     status: 202,
     serve: (one, principal, range: ReplayRange) => one.startJob(principal, 'replay', range),
   }),
   'POST /subscriptions/:name/redrive': action('redrive', {
-    summary: 'Sends dead letters again, to this subscription only.',
+    summary: 'Redelivers dead letters, to this subscription only.',
     body: rangeSchema,
     status: 202,
     serve: (one, principal, range: ReplayRange) => one.startJob(principal, 'redrive', range),
@@ -156,21 +156,21 @@ const actions = {
   }),
   'POST /subscriptions/:name/test': action('test', {
     summary: 'Sends one event of the type loggerhead.test to the sink.',
-    response: { description: 'The attempt, also if it has failed.', schema: attemptSchema },
+    response: { description: 'The attempt, whether or not it succeeded.', schema: attemptSchema },
     isRead: true,
     serve: (one, principal) => one.test(principal),
   }),
   'GET /subscriptions/:name/attempts': action('attempts', {
-    summary: 'Lists the last 100 attempts of the broker that delivers.',
+    summary: 'Lists the last 100 delivery attempts of the broker that runs the subscription.',
     response: {
-      description: 'The newest comes first.',
+      description: 'The attempts, newest first.',
       schema: v.object({ attempts: v.array(attemptSchema) }),
     },
     isRead: true,
     serve: (one, principal) => ({ attempts: one.attempts(principal) }),
   }),
   'POST /subscriptions/:name/secret': action('rotate', {
-    summary: 'Replaces the secret. The old one also signs for a day.',
+    summary: 'Rotates the secret. Requests are also signed with the old one for a day.',
     response: {
       description: 'The new secret. It is shown only once.',
       schema: v.object({ secret: v.string() }),
@@ -185,7 +185,7 @@ export const subscriptionRoutes = {
     right: 'filtered',
     responses: {
       200: {
-        description: 'In the order of their names.',
+        description: 'The subscriptions, sorted by name.',
         schema: v.object({ subscriptions: v.array(subscriptionSchema) }),
       },
     },
@@ -195,7 +195,9 @@ export const subscriptionRoutes = {
     },
   }),
   'PUT /subscriptions/:name': route({
-    summary: 'Creates a subscription, or replaces its fields. Delivery then has the rights of the caller.',
+    summary:
+      'Creates a subscription, or replaces its fields. Delivery then runs with the permissions of the ' +
+      'caller.',
     input: named,
     body: specSchema,
     right: ({ name }, fields) => rightsToDeliver(name, fullSpecOf(name, fields)),
@@ -250,7 +252,7 @@ async function checkSpec(name: string, spec: FullSubscriptionSpec, call: Asker):
   check('filters', await new EventFilter(spec.filters, bus.part(PushResources).thread).validate())
   check('sink', await checkSink(bus, spec.sink))
   if (spec.deadLetterTopic?.startsWith('__'))
-    check('deadLetterTopic', 'names that begin with __ are for internal topics')
+    check('deadLetterTopic', 'names that start with __ are reserved for internal topics')
   const unknown = spec.topics.find(topic => !host.unchecked.findTopic(topic))
   if (unknown)
     throw apiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topics: there is no topic ${unknown}: create it first`)
@@ -283,7 +285,7 @@ function requireRoom({ host, principal }: Asker, after: Readers, before: Readers
   const isTooWide = !fits(partitionsOf, partitionsMax)
   if (!isTooWide && fits(all => all.length, most)) return
   const problem = isTooWide
-    ? `all subscriptions together may read ${partitionsMax} partitions`
+    ? `subscriptions are limited to ${partitionsMax} partitions in total`
     : 'there are too many subscriptions'
   throw apiError(409, 'TOO_MANY_SUBSCRIPTIONS', reportLimit(host, SUBSCRIPTIONS_MAX, problem, 'delete one'))
 }

@@ -26,7 +26,7 @@ const count = integerBetween(0, Number.MAX_SAFE_INTEGER)
 
 /** A union reports the message of a time for every text, so that message must name the other choices too. */
 function timeOr<const Other extends v.GenericSchema>(other: Other, choices: string) {
-  const message = `must be ${choices}, or a time such as 2026-03-01T12:00:00Z, from 1970 on`
+  const message = `must be ${choices}, or a time such as 2026-03-01T12:00:00Z, no earlier than 1970`
   const isAfter1970 = v.check((text: string) => Date.parse(text) >= 0, message)
   return v.union([other, v.pipe(v.string(), v.regex(TIME, message), isAfter1970)], message)
 }
@@ -35,7 +35,7 @@ export const subscriptionName = v.pipe(
   v.string(),
   v.regex(
     /^[A-Za-z0-9][\w.-]{0,99}$/,
-    'a name has up to 100 letters, digits, ., _ and -, and begins with a letter or digit',
+    'a name consists of up to 100 letters, digits, ., _ and -, and starts with a letter or digit',
   ),
 )
 

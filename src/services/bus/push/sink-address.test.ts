@@ -34,5 +34,5 @@ test('a sink is a URL of HTTP or HTTPS without a password', () => {
   expect(validateSinkUrl('https://billing.example/hook?a=b')).toBeUndefined()
   for (const text of ['', 'billing.example', 'file:///etc/passwd', 'gopher://a', 'http://a:0'])
     expect(validateSinkUrl(text)).toMatch('must be a URL')
-  expect(validateSinkUrl('https://ada:secret@billing.example')).toMatch('no user or password')
+  expect(validateSinkUrl('https://ada:secret@billing.example')).toMatch('must not contain a user or password')
 })

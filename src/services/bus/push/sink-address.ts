@@ -38,12 +38,12 @@ const ROWS: readonly (readonly [kind: string, access: Access, ranges: string])[]
   ['an unspecified address', 'never', '0.0.0.0/8 ::'],
   ['a multicast or broadcast address', 'never', '224.0.0.0/4 255.255.255.255 ff00::/8'],
   ['an IPv4 address inside IPv6', 'never', '::/64 64:ff9b:1::/48 2001::/32 2002::/16'],
-  ['an address of NAT64', 'opened', NAT64],
+  ['a NAT64 address', 'opened', NAT64],
   ['a private address', 'development', '10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 fc00::/7'],
   ['a shared address (100.64.0.0/10)', 'opened', '100.64.0.0/10'],
   ['a reserved address', 'opened', '192.0.0.0/24 192.88.99.0/24 198.18.0.0/15 240.0.0.0/4 2001::/23'],
   [
-    'an address for documentation',
+    'an address reserved for documentation',
     'opened',
     '192.0.2.0/24 198.51.100.0/24 203.0.113.0/24 2001:db8::/32 3fff::/20',
   ],
@@ -61,9 +61,9 @@ export function validateSinkAddress(ip: string, rules: AddressRules): string | u
   if (bits === undefined) return 'no IP address'
   // The prefix of a mapped address is that of the IPv4 address in it.
   if (ip.includes(':') && !canonicalIp(ip)!.includes(':'))
-    return 'an IPv4 address inside IPv6, which no sink may have'
+    return 'an IPv4 address inside IPv6, which is never allowed for a sink'
   const { kind, access, range } = RANGES.find(({ prefix }) => bits.startsWith(prefix))!
-  if (access === 'never') return `${kind}, which no sink may have`
+  if (access === 'never') return `${kind}, which is never allowed for a sink`
   if (access === 'always' || (access === 'development' && rules.isDevelopment)) return undefined
   if (!rules.allowedNetworks.some(network => bits.startsWith(ipPrefixOf(network)!)))
     return `${kind}: to allow it, add its range to ${ALLOWED_NETWORKS}`
@@ -81,6 +81,7 @@ export function validateSinkUrl(text: string): string | undefined {
   if (!url || !/^https?:$/.test(url.protocol) || url.port === '0')
     return 'the sink must be a URL such as https://billing.example/hook'
   // Unlike the headers, the URL is shown to all who may describe the subscription.
-  if (url.username || url.password) return 'the sink must have no user or password: put them into "headers"'
+  if (url.username || url.password)
+    return 'the sink URL must not contain a user or password: put them in "headers"'
   return undefined
 }

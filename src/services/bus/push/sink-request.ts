@@ -111,12 +111,12 @@ function headersOf(
 export function validateSinkHeaders(headers: Readonly<Record<string, string>>): string | undefined {
   const all = Object.entries(headers)
   if (all.length > HEADERS_MAX || all.flat().join('').length > HEADER_BYTES_MAX)
-    return `there may be at most ${HEADERS_MAX} headers, with ${HEADER_BYTES_MAX} characters together`
+    return `at most ${HEADERS_MAX} headers are allowed, with ${HEADER_BYTES_MAX} characters in total`
   for (const [name, value] of all) {
     const shown = JSON.stringify(name.slice(0, 40))
-    if (!isValidHeader(name, '')) return `${shown} is no name of a header`
+    if (!isValidHeader(name, '')) return `${shown} is not a valid header name`
     if (!isValidHeader(name, value))
-      return `the header ${shown} may have only printable characters of Latin-1`
+      return `the header ${shown} may contain only printable Latin-1 characters`
     if (RESERVED_HEADER.test(name)) return `only the broker may set the header ${shown}`
   }
   return undefined

@@ -148,7 +148,7 @@ export class SubscriptionRunner {
   /** Returns why the subscription's user can no longer deliver it, or undefined. */
   validateRights(): string | undefined {
     const { principal, spec } = this.definition
-    if (!this.#host.auth.canLogIn(principal)) return `the user ${principal.user} can no longer log in`
+    if (!this.#host.auth.canLogIn(principal)) return `the user ${principal.user} can no longer authenticate`
     const rights = rightsToDeliver(this.name, spec)
     const lacking = rights.find(right => !this.#host.auth.allows(principal, right))
     return lacking && accessDeniedTextOf(lacking, principal)
@@ -227,9 +227,11 @@ export class SubscriptionRunner {
     const { delivery, ledger, intake } = this
     const { sink, state, deadLetter } = this.#problems
     if (ledger.paused !== null) return ['paused', ledger.paused]
-    if (delivery.breaker.isOpen) return ['circuit-open', `the sink fails: ${sink}`]
+    if (delivery.breaker.isOpen) return ['circuit-open', `the sink is failing: ${sink}`]
     const limits = `${RETRIES_MAX}=${delivery.policy.retriesMax}, or ${RETRY_BYTES_MAX >> 20} MiB`
-    const full = delivery.isFull ? `new events wait, because too many retries do (${limits})` : undefined
+    const full = delivery.isFull
+      ? `new events are held back because too many retries are pending (${limits})`
+      : undefined
     const problem = state ?? deadLetter ?? full ?? intake.problem
     return problem === undefined ? ['active', null] : ['blocked', problem]
   }
@@ -295,7 +297,7 @@ export class SubscriptionRunner {
       const event = { place: task.place, record: task.record }
       const response = await (this.#mayRead(task) && this.courier.send(event, task.attempts + 1))
       if (this.#isStopped) return
-      if (response && response.status === GONE) this.pause(`the sink has responded with ${GONE} Gone`)
+      if (response && response.status === GONE) this.pause(`the sink responded with ${GONE} Gone`)
       if (!response || response.status === GONE) delivery.unsent(task, this.#now())
       else {
         const isAccepted = response.status >= 200 && response.status < 300
@@ -316,7 +318,10 @@ export class SubscriptionRunner {
   #logOutage(): void {
     // The sink's own words stay out of the log, because they may repeat an event.
     const fields = { event: 'push-circuit-open', subscription: this.name }
-    this.#host.logger.warn(fields, `the sink of the subscription ${this.name} fails, so its events wait`)
+    this.#host.logger.warn(
+      fields,
+      `the sink of the subscription ${this.name} is failing, so its events are held back`,
+    )
   }
 
   /** Returns whether the subscription's user may read an event, and pauses otherwise. */
@@ -345,7 +350,7 @@ export class SubscriptionRunner {
       : undefined
     if (failure) {
       const fields = { event: 'push-dead-letter-failed', subscription: this.name }
-      const text = `the subscription ${this.name} keeps an event, because ${this.#problems.deadLetter}`
+      const text = `the subscription ${this.name} is retaining an event, because ${this.#problems.deadLetter}`
       this.#host.logger.limited(`push-dead-letter ${this.name}`, fields, text)
     } else {
       this.ledger.counts[topic === null ? 'dropped' : 'deadLetters']++
@@ -358,7 +363,7 @@ export class SubscriptionRunner {
   #logGivenUp(topic: string | null, records: number, places: string): void {
     const fate = topic === null ? 'without dead letters' : `with dead letters in ${topic}`
     const fields = { event: 'push-events-given-up', subscription: this.name, records }
-    this.#host.logger.warn(fields, `the subscription ${this.name} gives up ${places}, ${fate}`)
+    this.#host.logger.warn(fields, `the subscription ${this.name} gave up on ${places}, ${fate}`)
   }
 
   #onWriteResult(error: unknown): void {

@@ -95,7 +95,7 @@ export class SubscriptionWorker {
       throw apiError(
         409,
         'ORDERING_IS_FIXED',
-        `ordering: it stays ${old.spec.ordering}, unless you delete the subscription`,
+        `ordering: cannot be changed from ${old.spec.ordering} without deleting the subscription`,
       )
     const starts = await withPrincipalClient(this.#host, principal, client => startsOf(client, spec, old))
     const secret = old?.secret ?? newWebhookSecret(this.#host.random)
@@ -128,7 +128,11 @@ export class SubscriptionWorker {
     for (const topic of spec.topics) {
       const image = host.unchecked.findTopic(topic)
       if (!image)
-        throw apiError(503, 'UNKNOWN_TOPIC_OR_PARTITION', `${topic} is not known everywhere yet: try again`)
+        throw apiError(
+          503,
+          'UNKNOWN_TOPIC_OR_PARTITION',
+          `${topic} is not yet known to all brokers: try again`,
+        )
       starts[image.topicId] = image.partitions.map(
         (_, partition) => offsets.get(topicPartitionKey({ topic, partition })) ?? 0,
       )
@@ -137,7 +141,7 @@ export class SubscriptionWorker {
       throw apiError(
         409,
         'SUBSCRIPTION_EXISTS',
-        'another one is in the way, and may have begun after the restored events: delete it',
+        'a subscription with this name exists and may have started after the restored events: delete it',
       )
     if (!this.runner) {
       const { principal: user, canLogIn, paused, secret = newWebhookSecret(host.random) } = fields
@@ -174,7 +178,7 @@ export class SubscriptionWorker {
 
   pause(principal: Principal): Promise<SubscriptionView> {
     const runner = this.#requireFor(principal)
-    runner.pause(`the user ${principal.user} has paused it`)
+    runner.pause(`the user ${principal.user} paused it`)
     return this.#confirm(runner)
   }
 
@@ -183,7 +187,7 @@ export class SubscriptionWorker {
     const lack = runner.validateRights()
     if (lack) {
       const remedy =
-        'to deliver with your own rights, PUT it again (loggerhead subscription create --replace)'
+        'to deliver with your own permissions, PUT it again (loggerhead subscription create --replace)'
       throw apiError(409, 'USER_LACKS_RIGHTS', `${lack}: ${remedy}`)
     }
     runner.ledger.paused = null
@@ -221,7 +225,11 @@ export class SubscriptionWorker {
     const runner = this.#requireFor(principal)
     const { ledger, delivery, definition, intake } = runner
     if (remainingOf(intake.jobCursors()) > 0)
-      throw apiError(409, 'JOB_IN_PROGRESS', `a ${ledger.job!.kind} is under way: wait for it, or cancel it`)
+      throw apiError(
+        409,
+        'JOB_IN_PROGRESS',
+        `a ${ledger.job!.kind} is in progress: wait for it, or cancel it`,
+      )
     const topics =
       kind === 'replay' ? definition.spec.topics : [this.#requireDeadLetters(principal, definition)]
     const cursors = await withPrincipalClient(this.#host, principal, client =>

@@ -255,7 +255,7 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
       await bus.console.createTopic('own')
       fixture.caller = bus.as('ann')
       expect((await fixture.put({ deadLetterTopic: 'own' })).json.message).toMatch(
-        /needs the right WRITE on the topic own/,
+        /needs the permission WRITE on the topic own/,
       )
       await fixture.put()
       fixture.caller = bus.as('joe')
@@ -285,7 +285,7 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
       await cluster.pause(100)
       expect(await fixture.status()).toMatchObject({
         state: 'paused',
-        reason: 'the user ann needs the right READ on the topic orders',
+        reason: 'the user ann needs the permission READ on the topic orders',
       })
       expect([(await fixture.post('resume')).status, accepted]).toEqual([409, []])
 
@@ -302,7 +302,7 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
       fixture.caller = bus
       expect(await fixture.status()).toMatchObject({
         state: 'paused',
-        reason: 'the user bob can no longer log in',
+        reason: 'the user bob can no longer authenticate',
       })
       expect((await fixture.post('resume')).status).toBe(409)
       expect(accepted).toEqual(['waits'])

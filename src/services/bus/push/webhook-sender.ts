@@ -122,7 +122,7 @@ async function allowedIpsOf(sink: Address, cluster: readonly Address[], host: Bu
   const brokers = new Set(brokerIps.flat().map(machineOf))
   const problems = ips.map(ip =>
     brokers.has(machineOf(ip))
-      ? `a broker of this cluster on port ${sink.port}, which no sink may be`
+      ? `a broker of this cluster on port ${sink.port}, which is never allowed for a sink`
       : validateSinkAddress(ip, rules),
   )
   const allowed = ips.filter((_, index) => problems[index] === undefined)

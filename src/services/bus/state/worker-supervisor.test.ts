@@ -17,7 +17,7 @@ test('a record of a newer version stops the workers of its partition, and says s
     await fixture.publish('a')
     const { status, json } = await fixture.bus.fetch(`GET ${BILLING}`)
     expect([status, fixture.bodies]).toEqual([503, []])
-    expect(json.message).toContain('needs a newer version')
+    expect(json.message).toContain('requires a newer version')
     expect(restarted.health()).toContainEqual(expect.objectContaining({ name: 'event bus', ok: true }))
   }))
 

@@ -182,7 +182,8 @@ export class WorkerSupervisor implements StateMachine {
   #apply(tenure: Tenure, { key, value, offset }: LoggedRecord): void {
     const parts = parseStateKey(key)
     const kind = this.#kinds.find(({ name }) => name === parts?.kind)
-    if (!parts || !kind) throw new Error(`the record at offset ${offset} needs a newer version of Loggerhead`)
+    if (!parts || !kind)
+      throw new Error(`the record at offset ${offset} requires a newer version of Loggerhead`)
     this.#entryOf(tenure, kind, parts.name).store.apply(parts.item, value, offset)
   }
 
@@ -198,7 +199,9 @@ export class WorkerSupervisor implements StateMachine {
   #fail(tenure: Tenure, error: unknown): string | undefined {
     if (!this.#isIn(tenure)) return undefined
     const { clock, logger } = this.#bus.host
-    this.failure = `a partition of __push_state cannot be read, so its subscriptions and mirrors wait: ${String(error)}`
+    this.failure =
+      'a partition of __push_state cannot be read, so its subscriptions and mirrors are stalled: ' +
+      `${String(error)}`
     logger.limited(
       'push-state',
       { event: 'push-state-unreadable', error: String(error) },

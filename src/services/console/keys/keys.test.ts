@@ -276,7 +276,7 @@ test('without a majority, a store with regions shows them, and refuses reads in 
       for (const nodeId of [2, 3]) fixture.cluster.hosts.get(nodeId)!.clock.pause()
       await fixture.cluster.pause(5_000)
       expect((await fixture.call('GET /store', {})).figures).toMatchObject({ regions: 2 })
-      const silent = { problem: 'its leader does not answer', replicas: [1, 2, 3] }
+      const silent = { problem: 'its leader is not responding', replicas: [1, 2, 3] }
       expect((await fixture.call('GET /store/regions', {})).rows).toMatchObject([silent, silent])
       await expect(namesOf(fixture)).rejects.toMatchObject({ status: 503 })
       for (const nodeId of [2, 3]) fixture.cluster.hosts.get(nodeId)!.clock.resume()

@@ -564,7 +564,7 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
       expect((await search(fixture, { topic: 'secret' })).values).toEqual(['x'])
       expect(
         await fixture.as('bob').call('POST /records/send-back', { topic: 'letters', letters: [letters[0]!] }),
-      ).toMatchObject({ unsent: [{ reason: 'the user bob needs the right WRITE on the topic orders' }] })
+      ).toMatchObject({ unsent: [{ reason: 'the user bob needs the permission WRITE on the topic orders' }] })
     },
     {
       users: {

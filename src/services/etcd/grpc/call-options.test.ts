@@ -19,7 +19,7 @@ test('headers take any lease and any revision, but no sequence that would be rou
   const session = (client: string, sequence = '1') =>
     sessionOf(name => (name === 'sequence' ? sequence : client), authorizer)
   for (const id of ['-000000000000005', 'fffffffffffffffb']) expect((await session(id))?.lease).toBe(-5n)
-  await expect(session('a', '9007199254740993')).rejects.toThrow('sequence is at most 9007199254740991')
+  await expect(session('a', '9007199254740993')).rejects.toThrow('sequence must not exceed 9007199254740991')
   const reading = readConsistencyOf(
     name => (name === 'min-revision' ? '9223372036854775807' : undefined),
     false,

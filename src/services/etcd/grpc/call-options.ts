@@ -21,7 +21,8 @@ export function readConsistencyOf(headers: RpcHeaders, isSerializable: boolean):
   const minRevision = numberOf(headers, 'min-revision')
   const isBounded = maxStalenessMs !== undefined || minRevision !== undefined
   const level = headers('read-level') ?? (isSerializable || isBounded ? 'local' : 'index')
-  if (!LEVELS.includes(level)) throw new KvError('INVALID_HEADER', 'read-level is log, index, lease or local')
+  if (!LEVELS.includes(level))
+    throw new KvError('INVALID_HEADER', 'read-level must be log, index, lease or local')
   return { level: level as ReadLevel, maxStalenessMs, minRevision }
 }
 
@@ -34,12 +35,11 @@ export async function sessionOf(
   const sequence = numberOf(headers, 'sequence')
   if (client === undefined && sequence === undefined) return undefined
   const lease = leaseOfHex(client ?? '')
-  if (lease === undefined)
-    throw new KvError('INVALID_HEADER', 'client-id is the id of a lease, in hexadecimal digits')
+  if (lease === undefined) throw new KvError('INVALID_HEADER', 'client-id must be a lease id in hexadecimal')
   if (sequence === undefined) throw new KvError('INVALID_HEADER', 'sequence is missing')
   // Two larger numbers could be rounded to the same one, and the second write would be skipped.
   if (!Number.isSafeInteger(sequence))
-    throw new KvError('INVALID_HEADER', `sequence is at most ${Number.MAX_SAFE_INTEGER}`)
+    throw new KvError('INVALID_HEADER', `sequence must not exceed ${Number.MAX_SAFE_INTEGER}`)
   const user = authorizer.isOpenTo(headers) ? undefined : await authorizer.userOf(headers)
   return { lease, sequence, ...(user !== undefined && { user }) }
 }
@@ -54,7 +54,7 @@ function numberOf(headers: RpcHeaders, name: string): number | undefined {
   const text = headers(name)
   if (text === undefined) return undefined
   const value = /^\d{1,19}$/.test(text) ? Number(text) : 0
-  if (value < 1) throw new KvError('INVALID_HEADER', `${name} is a number from 1 on`)
+  if (value < 1) throw new KvError('INVALID_HEADER', `${name} must be a positive integer`)
   return value
 }
 
@@ -62,6 +62,7 @@ function millisecondsOf(headers: RpcHeaders, name: string): number | undefined {
   const text = headers(name)
   if (text === undefined) return undefined
   const [, number, unit] = /^(\d+(?:\.\d+)?)(ms|s)$/.exec(text) ?? []
-  if (number === undefined) throw new KvError('INVALID_HEADER', `${name} is a time such as 500ms or 2s`)
+  if (number === undefined)
+    throw new KvError('INVALID_HEADER', `${name} must be a duration such as 500ms or 2s`)
   return Number(number) * (unit === 's' ? 1_000 : 1)
 }

@@ -91,7 +91,7 @@ export class HttpTransactions {
     if (this.#open.get(id)?.transaction.continueIn(store) === false) this.#end(id)
     const open = this.#open.get(id)
     if (!open) {
-      const text = 'there is no such transaction: it has ended, or another broker has it'
+      const text = 'there is no such transaction: it has ended, or it belongs to another broker'
       throw new RequestError(text, KvStatus.NOT_FOUND)
     }
     open.timer.cancel()
@@ -213,7 +213,7 @@ async function commit(
   if (succeeded) return kvJsonResponse(200, { revision: header?.revision })
   const use = transaction.isolation === 'snapshot' ? 'written' : 'read'
   return kvJsonResponse(409, {
-    message: `something that the transaction has ${use} was changed: begin again`,
+    message: `something that the transaction has ${use} was changed concurrently: retry the transaction`,
   })
 }
 
@@ -233,7 +233,9 @@ async function recall(store: KvStore, session: WriteSession): Promise<HttpRespon
   const never = { key: Buffer.of(0), target: CompareTarget.VERSION, result: CompareResult.LESS, version: 0 }
   const { succeeded, header } = await store.transact({ compare: [completeMessage(Compare, never)] }, session)
   if (succeeded) return kvJsonResponse(200, { revision: header?.revision })
-  return kvJsonResponse(409, { message: 'nothing was written, and the transaction has ended: begin again' })
+  return kvJsonResponse(409, {
+    message: 'nothing was written, and the transaction has ended: retry the transaction',
+  })
 }
 
 /** Returns whether the store has certainly written nothing. */

@@ -101,7 +101,7 @@ async function wait(
   key: Buffer,
   { request, query, store, clock, authorizer, transaction }: KeyRequest,
 ): Promise<HttpResponse> {
-  if (transaction) throw new RequestError('a transaction sees no changes of others: leave out wait')
+  if (transaction) throw new RequestError('a transaction does not see changes made by others: omit wait')
   const isAfter = query.get('wait') !== ''
   const revision = isAfter ? numberOf(query, 'wait')! : 0
   const ending = new AbortController()
@@ -206,7 +206,9 @@ async function changeIf(key: Buffer, change: RequestOp, { request, store, author
   if (succeeded) return { response, revision }
   const now = response?.range?.kvs?.[0]?.modRevision
   const headers = now === undefined ? undefined : { etag: `"${now}"` }
-  const message = request.header('if-none-match') ? 'the key exists' : 'the key has another revision'
+  const message = request.header('if-none-match')
+    ? 'the key already exists'
+    : 'the key has a different revision'
   return { refusal: kvJsonResponse(412, { message }, headers) }
 }
 
@@ -223,20 +225,20 @@ function conditionsOf(key: Buffer, { header }: HttpRequest<Buffer>): Compare[] {
 function refuseConditions({ header }: HttpRequest<Buffer>): void {
   if (header('if-match') !== undefined || header('if-none-match') !== undefined)
     throw new RequestError(
-      'a transaction compares by itself what it has read: leave out If-Match and If-None-Match',
+      'a transaction checks its own reads for conflicts: omit If-Match and If-None-Match',
     )
 }
 
 function revisionOf(etag: string): number {
   const digits = /^(?:"(\d{1,19})"|(\d{1,19}))$/.exec(etag)
-  if (!digits) throw new RequestError(`${etag.slice(0, 100)} is no revision: send the ETag of an answer`)
+  if (!digits) throw new RequestError(`${etag.slice(0, 100)} is not a revision: send the ETag of a response`)
   return Number(digits[1] ?? digits[2])
 }
 
 function numberOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name)
   if (text === null) return undefined
-  if (!/^\d{1,19}$/.test(text)) throw new RequestError(`${name}=${text.slice(0, 100)} is no number`)
+  if (!/^\d{1,19}$/.test(text)) throw new RequestError(`${name}=${text.slice(0, 100)} is not a number`)
   return Number(text)
 }
 
@@ -246,6 +248,6 @@ function leaseOf(query: URLSearchParams): bigint {
   const decimal = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined
   const id = text.startsWith('0x') ? leaseOfHex(text.slice(2)) : decimal
   if (id !== undefined && BigInt.asIntN(64, id) === id) return id
-  const remedy = 'write 0x before an id that etcdctl has printed'
-  throw new RequestError(`lease=${text.slice(0, 100)} is no id of a lease: ${remedy}`)
+  const remedy = 'prefix an id printed by etcdctl with 0x'
+  throw new RequestError(`lease=${text.slice(0, 100)} is not a lease id: ${remedy}`)
 }

@@ -83,7 +83,7 @@ test('conditions compare the revision, and a refusal has the current one', async
   expect(await put({ 'if-none-match': '*' })).toMatchObject({
     status: 412,
     etag: '"2"',
-    body: '{"message":"the key exists"}',
+    body: '{"message":"the key already exists"}',
   })
   expect(await put({ 'if-match': '"2"' })).toMatchObject({ status: 204, etag: '"3"' })
   expect(await put({ 'if-match': '2' })).toMatchObject({ status: 412, etag: '"3"' })
@@ -130,7 +130,10 @@ test('the largest integer of 64 bits is larger than all revisions and limits, al
 test('a request with a misspelt parameter is refused, and changes nothing', async () => {
   const { ask } = await openWeb()
   const refused = await ask('PUT /kv/v1/keys/a?transacton=1', { body: '1' })
-  expect(refused).toMatchObject({ status: 400, body: expect.stringContaining('transacton is no parameter') })
+  expect(refused).toMatchObject({
+    status: 400,
+    body: expect.stringContaining('transacton is not a known parameter'),
+  })
   expect((await ask('GET /kv/v1/keys/a')).status).toBe(404)
 })
 

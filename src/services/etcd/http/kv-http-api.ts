@@ -173,7 +173,9 @@ function responseToError(error: unknown, path: string): HttpResponse {
 function requireKnownParameters(query: URLSearchParams): void {
   const unknown = [...query.keys()].find(name => !KEY_API_PARAMETERS.includes(name))
   if (unknown !== undefined)
-    throw new RequestError(`${unknown.slice(0, 100)} is no parameter: use ${KEY_API_PARAMETERS.join(', ')}`)
+    throw new RequestError(
+      `${unknown.slice(0, 100)} is not a known parameter: use ${KEY_API_PARAMETERS.join(', ')}`,
+    )
 }
 
 /** Returns where the leader of the store is, unless it is this broker. */

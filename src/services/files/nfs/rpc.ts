@@ -110,8 +110,7 @@ async function readRecord(client: TcpClient, mark: Buffer): Promise<Memory> {
       const word = (await client.read(memory?.buffer.subarray(size, size + 4) ?? mark)).readUInt32BE()
       const [isLast, start] = [word >= LAST_FRAGMENT, size]
       size += word % LAST_FRAGMENT
-      if (size > RECORD_BYTES_MAX)
-        throw new ProtocolViolation(`a call has more than ${RECORD_BYTES_MAX} bytes`)
+      if (size > RECORD_BYTES_MAX) throw new ProtocolViolation(`a call exceeds ${RECORD_BYTES_MAX} bytes`)
       if (!memory && isLast && size <= SMALL_BYTES)
         return uncounted(await client.read(Buffer.allocUnsafe(size)))
       memory ??= await client.allocate(isLast ? size : RECORD_BYTES_MAX + 4)
@@ -154,7 +153,7 @@ async function answer(
   try {
     const reader = new XdrReader(record.buffer)
     const head = attempt(() => callHead.read(reader))
-    if (!head) throw new ProtocolViolation('a record is no call of RPC')
+    if (!head) throw new ProtocolViolation('a record is not an RPC call')
     const call = { client, address, reserve, requireTimely }
     const { body, procedure, result } = await dispatch(head, reader, server, call)
     const writer = new XdrWriter()

@@ -14,14 +14,16 @@ import { FileSystems } from './target.ts'
 type Host = Pick<ServiceHost, 'auth' | 'clock' | 'logger' | 'metrics'>
 
 const MOUNT_ADVICE: Readonly<Record<string, string>> = {
-  ACCES: "the address list lacks the client, or a folder's mode forbids it: see `loggerhead files describe`",
-  NOENT: 'there is no such file system or folder: see `loggerhead files list`',
+  ACCES:
+    'the client is not in the address list, or the mode of a directory denies access: see `loggerhead ' +
+    'files describe`',
+  NOENT: 'there is no such file system or directory: see `loggerhead files list`',
 }
 
 /** A client learns only a status, and cannot tell which address the broker has seen. */
 function logRefusal(logger: Host['logger'], { host }: TcpClient, cause: string, text: string): void {
   const fields = { event: 'mount-refused', client: host }
-  logger.limited(`mount ${cause}`, fields, `the client ${host} of NFS ${text}`, 'info')
+  logger.limited(`mount ${cause}`, fields, `the NFS client ${host} ${text}`, 'info')
 }
 
 export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandler {
@@ -35,7 +37,7 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
     if (!(error instanceof KafkaError)) throw error
     if (error.error === 'UNKNOWN_TOPIC_ID') return 'STALE'
     const fields = { event: 'nfs-call-failed', procedure, error: String(error) }
-    logger.limited('nfs-call', fields, `${procedure} of NFS has failed: ${error.message}`, 'error')
+    logger.limited('nfs-call', fields, `NFS ${procedure} failed: ${error.message}`, 'error')
     return 'IO'
   }
   const tableOf = (
@@ -83,7 +85,7 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
       logger,
       client,
       'version',
-      `asks for version ${version}: see \`loggerhead files mount-command\``,
+      `requested version ${version}: see \`loggerhead files mount-command\``,
     )
   const bytes = { received: 0, sent: 0 }
   const load = { requests: 0 }

@@ -35,7 +35,7 @@ export class XdrReader {
 
   word(max = 0xffff_ffff): number {
     const value = this.bytes.readUInt32BE(this.#advance(4))
-    if (value > max) throw new XdrError(`${value} is above ${max}`)
+    if (value > max) throw new XdrError(`${value} exceeds ${max}`)
     return value
   }
 
@@ -47,12 +47,12 @@ export class XdrReader {
   /** Reads a value after which the input must end. */
   last<Value>(type: Xdr<Value>): Value {
     const value = type.read(this)
-    if (this.position < this.bytes.length) throw new XdrError('bytes follow the last value')
+    if (this.position < this.bytes.length) throw new XdrError('trailing bytes after the last value')
     return value
   }
 
   #advance(length: number): number {
-    if (length > this.bytes.length - this.position) throw new XdrError('the input ends too early')
+    if (length > this.bytes.length - this.position) throw new XdrError('the input is truncated')
     this.position += length
     return this.position - length
   }
@@ -164,7 +164,7 @@ export function enumeration<const Name extends string>(names: readonly Name[], f
   return {
     read(reader) {
       const name = names[reader.word() - first]
-      if (name === undefined) throw new XdrError(`the value is none of ${names}`)
+      if (name === undefined) throw new XdrError(`the value is not one of ${names}`)
       return name
     },
     write: (writer, name) => writer.word(first + names.indexOf(name)),

@@ -70,7 +70,7 @@ type Root = Partial<Record<'uid' | 'gid' | 'mode', number | undefined>>
 async function initialize(transaction: BlobTransaction, input: FileSystemConfig & Root): Promise<void> {
   const { uid = 0, gid = 0, mode = 0o777 } = input
   if (await transaction.has(FILE_SYSTEM_HEADER))
-    throw new CommandError('AlreadyExists', 'the file system exists')
+    throw new CommandError('AlreadyExists', 'the file system already exists')
   requireNumber('the user id', uid, 2 ** 32 - 1)
   requireNumber('the group id', gid, 2 ** 32 - 1)
   requireNumber('the mode', mode, 0o7777)
@@ -99,7 +99,7 @@ async function describe(view: BlobView, _: object) {
 
 async function requireHeader(view: BlobView): Promise<FileSystemHeader> {
   const header = await readJson<FileSystemHeader>(view, FILE_SYSTEM_HEADER)
-  if (!header) throw new CommandError('NoSuchFileSystem', 'the creation of the file system has not finished')
+  if (!header) throw new CommandError('NoSuchFileSystem', 'the file system is still being created')
   return header
 }
 

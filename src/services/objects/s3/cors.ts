@@ -13,7 +13,7 @@ const ASKED_HEADERS_MAX = 100
 export async function readCors(call: S3Call): Promise<CorsRule[]> {
   const rules = (await readXml(call, 'CORSConfiguration')).only('CORSRule').children
   if (rules.length === 0 || rules.length > RULES_MAX)
-    throw malformedXml(`CORS needs 1 to ${RULES_MAX} rules.`)
+    throw malformedXml(`A CORS configuration must have 1 to ${RULES_MAX} rules.`)
   return rules.map(ruleOf)
 }
 
@@ -31,7 +31,7 @@ function ruleOf(node: XmlNode): CorsRule {
   const headers = list('AllowedHeader', isHeaderName)
   const exposed = list('ExposeHeader', isHeaderName)
   const maxAgeSeconds = list('MaxAgeSeconds', text => /^\d{1,10}$/.test(text)).map(Number)[0]
-  if (!origins[0] || !methods[0]) throw malformedXml('A CORSRule needs AllowedOrigin and AllowedMethod.')
+  if (!origins[0] || !methods[0]) throw malformedXml('A CORSRule requires AllowedOrigin and AllowedMethod.')
   return { id: node.find('ID')?.text, origins, methods, headers, exposed, maxAgeSeconds }
 }
 
@@ -87,7 +87,7 @@ export function corsHeadersOf(
 /** Answers the question that a browser asks before a request. It has no signature. */
 export function preflightOf(headers: ReadonlyMap<string, string>, isAllowed: boolean): HttpResponse {
   if (!headers.has('origin') || !headers.has('access-control-request-method'))
-    throw s3Error('InvalidRequest', 'OPTIONS needs Origin and Access-Control-Request-Method.')
+    throw s3Error('InvalidRequest', 'OPTIONS requires Origin and Access-Control-Request-Method.')
   if (!isAllowed) throw s3Error('AccessForbidden')
   return {
     status: 200,

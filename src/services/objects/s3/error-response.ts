@@ -36,7 +36,7 @@ export function toS3Error(error: unknown, logger: Logger): CommandError {
     return s3Error(code, code === 'NoSuchBucket' ? undefined : error.message)
   }
   if (hasCode(error, 'ENOSPC')) return s3Error('InsufficientStorage')
-  if (error instanceof CorruptionError) return s3Error('InternalError', 'The log of the bucket is damaged.')
+  if (error instanceof CorruptionError) return s3Error('InternalError', 'The log of the bucket is corrupt.')
   if (isError(error) && ['AbortError', 'ConnectionError'].includes(error.name))
     return s3Error('ServiceUnavailable')
   logBug(logger, 'the service objects', error)

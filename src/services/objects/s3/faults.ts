@@ -15,7 +15,7 @@ export async function withFaults(
     if (drops) http.disconnect?.()
     const [code] = due.flatMap(({ effect }) => (effect.kind === 'error' ? (effect.error as S3ErrorCode) : []))
     if (drops || http.signal.aborted) return s3Error('ServiceUnavailable')
-    return code && s3Error(code, `${code}, by a fault`)
+    return code && s3Error(code, `${code} (injected fault)`)
   }
   const early = await failureAt('before')
   if (early) throw early

@@ -14,7 +14,7 @@ const ACTIONS = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMu
 export async function readLifecycle(call: S3Call): Promise<LifecycleRule[]> {
   const nodes = (await readXml(call, 'LifecycleConfiguration', 256 << 10)).only('Rule').children
   if (nodes.length === 0 || nodes.length > RULES_MAX)
-    throw malformedXml(`A lifecycle needs 1 to ${RULES_MAX} rules.`)
+    throw malformedXml(`A lifecycle configuration must have 1 to ${RULES_MAX} rules.`)
   const rules = nodes.map(node =>
     ruleOf(node, node.find('ID')?.text || call.host.random.bytes(8).toString('hex')),
   )
@@ -26,7 +26,7 @@ function ruleOf(node: XmlNode, id: string): LifecycleRule {
   const status = node.only('ID', 'Status', 'Prefix', 'Filter', ...ACTIONS).require('Status').text
   if (status !== 'Enabled' && status !== 'Disabled') throw malformedXml('Status must be Enabled or Disabled.')
   if (id.length > 255) throw invalid('The ID of a rule may have at most 255 characters.')
-  if (!ACTIONS.some(name => node.find(name))) throw s3Error('InvalidRequest', 'A rule needs an action.')
+  if (!ACTIONS.some(name => node.find(name))) throw s3Error('InvalidRequest', 'A rule requires an action.')
   const noncurrent = node
     .find('NoncurrentVersionExpiration')
     ?.only('NoncurrentDays', 'NewerNoncurrentVersions')
@@ -48,10 +48,10 @@ function ruleOf(node: XmlNode, id: string): LifecycleRule {
 
 function filterOf(rule: XmlNode) {
   const [prefix, filter] = [rule.find('Prefix'), rule.find('Filter')?.only('And', ...CONDITIONS)]
-  if (prefix && filter) throw malformedXml('A rule has either a Prefix or a Filter.')
+  if (prefix && filter) throw malformedXml('A rule must have either a Prefix or a Filter.')
   if (!filter) return { isUnfiltered: prefix && (true as const), prefix: prefix?.text, tags: [] }
   if (filter.children.length > 1)
-    throw malformedXml('A Filter with several conditions needs And around them.')
+    throw malformedXml('A Filter with several conditions must wrap them in And.')
   const all = filter.find('And')?.only(...CONDITIONS) ?? filter
   const sizeAbove = numberOf(all.find('ObjectSizeGreaterThan'), 0)
   const sizeBelow = numberOf(all.find('ObjectSizeLessThan'), (sizeAbove ?? 0) + 1)
@@ -61,14 +61,15 @@ function filterOf(rule: XmlNode) {
 function expirationOf(node: XmlNode | undefined): Pick<LifecycleRule, 'days' | 'dateMs' | 'expiresMarkers'> {
   if (!node) return {}
   const [only, second] = node.only('Days', 'Date', 'ExpiredObjectDeleteMarker').children
-  if (!only || second) throw malformedXml('Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.')
+  if (!only || second)
+    throw malformedXml('Expiration requires one of Days, Date and ExpiredObjectDeleteMarker.')
   if (only.name === 'Days') return { days: numberOf(only, 1, DAYS_MAX) }
   if (only.name === 'Date') {
     const dateMs = /^\d{4}-\d\d-\d\d(?:T.*(?:Z|[+-][\d:]+))?$/.test(only.text)
       ? Date.parse(only.text)
       : Number.NaN
     if (dateMs % DAY_MS === 0) return { dateMs }
-    throw invalid('Date must be a midnight in UTC, such as 2030-01-01T00:00:00Z.')
+    throw invalid('Date must be midnight UTC, such as 2030-01-01T00:00:00Z.')
   }
   if (only.text !== 'true' && only.text !== 'false') throw malformedXml(`${only.name} must be true or false.`)
   return { expiresMarkers: only.text === 'true' }

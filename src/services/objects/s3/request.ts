@@ -49,7 +49,7 @@ export function integerOf(query: ReadonlyMap<string, string>, name: string): num
   if (!text) return undefined
   if (/^\d{1,10}$/.test(text)) return Number(text)
   const details = { ArgumentName: name, ArgumentValue: text }
-  throw s3Error('InvalidArgument', `${name} must be a whole number, and not negative.`, details)
+  throw s3Error('InvalidArgument', `${name} must be a non-negative whole number.`, details)
 }
 
 function bucketIn(host: string, domains: readonly string[]): string | undefined {

@@ -58,6 +58,8 @@ export function refuseUnsupported(headers: ReadonlyMap<string, string>): void {
     if (!isAcl && !UNSUPPORTED_HEADER.test(name)) continue
     if (value === '' || DEFAULTS.has(`${name}: ${value.toLowerCase()}`)) continue
     if (isAcl) throw s3Error('AccessControlListNotSupported')
-    throw s3Error('NotImplemented', `Loggerhead does not implement what ${name} asks for.`, { Header: name })
+    throw s3Error('NotImplemented', `Loggerhead does not implement the feature requested by ${name}.`, {
+      Header: name,
+    })
   }
 }

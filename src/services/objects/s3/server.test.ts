@@ -38,9 +38,9 @@ test('a user sees only the buckets that it may describe, and cannot publish what
       for (const name of ['one', 'two']) expect((await asAnn(`PUT /${name}`)).status).toBe(200)
       expect((await asAnn('GET /')).all('Name')).toEqual(['one'])
       expect((await asAnn('GET /two')).text).toContain(
-        'ann needs the right DESCRIBE on the topic __bucket.two',
+        'ann needs the permission DESCRIBE on the topic __bucket.two',
       )
-      expect((await asAnn('PUT /one?policy')).text).toContain('ann needs the right READ')
+      expect((await asAnn('PUT /one?policy')).text).toContain('ann needs the permission READ')
       expect((await s3('GET /')).code).toBe('AccessDenied')
     },
     {

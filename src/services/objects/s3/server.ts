@@ -38,7 +38,7 @@ interface Exchange {
   cors?: Record<string, string> | undefined
 }
 
-const FOREIGN = 'Requests of other web sites are refused, unless the CORS rules of the bucket allow them.'
+const FOREIGN = 'Cross-origin requests are rejected unless the CORS rules of the bucket allow them.'
 
 export class S3Server {
   readonly #context: S3Context
@@ -145,11 +145,11 @@ export class S3Server {
         const mayBePublic = right === 'READ' && publicKey !== undefined
         if (mayBePublic && isPublic(await this.#settingOf(name, 'policy'), publicKey)) return
         if (keys.isOpen) throw s3Error('AccessDenied', FOREIGN)
-        if (!signed) throw s3Error('AccessDenied', 'The request needs the signature of an access key.')
+        if (!signed) throw s3Error('AccessDenied', 'The request must be signed with an access key.')
         allows(host, principal, right, name) // only now is it a refusal for the log
         throw s3Error(
           'AccessDenied',
-          `the user ${principal.user} needs the right ${right} on the topic __bucket.${name}`,
+          `the user ${principal.user} needs the permission ${right} on the topic __bucket.${name}`,
         )
       },
       payload: algorithm => openPayload(borrowedParts(http), headers, signed, { budget, algorithm }),

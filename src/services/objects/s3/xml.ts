@@ -73,7 +73,7 @@ export class XmlNode {
 
   /** Throws if the element has children. Taken for empty, a prefix would match all keys. */
   get text(): string {
-    if (this.children.length > 0) throw malformedXml(`${this.name} cannot have elements.`)
+    if (this.children.length > 0) throw malformedXml(`${this.name} cannot contain elements.`)
     return this.#text
   }
 
@@ -91,13 +91,13 @@ export class XmlNode {
   /** Returns a child that must occur once. */
   require(name: string): XmlNode {
     const child = this.find(name)
-    if (!child) throw malformedXml(`${this.name} needs ${name}.`)
+    if (!child) throw malformedXml(`${this.name} requires ${name}.`)
     return child
   }
 
   /** Throws NotImplemented for a child with another name, and refuses text, so that nothing is ignored. */
   only(...names: string[]): this {
-    if (this.#text.trim() !== '') throw malformedXml(`${this.name} cannot have text.`)
+    if (this.#text.trim() !== '') throw malformedXml(`${this.name} cannot contain text.`)
     const other = this.children.find(({ name }) => !names.includes(name))
     if (other) throw s3Error('NotImplemented', `Loggerhead does not implement ${other.name} in ${this.name}.`)
     return this

@@ -114,6 +114,9 @@ export async function readChunk(
 ): Promise<{ data: Buffer }> {
   const data = await view.get(chunkKey(id, chunk), into)
   if (!data)
-    throw s3Error('InternalError', 'A part of the object is lost. `loggerhead check` names all such.')
+    throw s3Error(
+      'InternalError',
+      'A part of the object is lost. `loggerhead check` lists all affected objects.',
+    )
   return { data }
 }

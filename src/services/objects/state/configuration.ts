@@ -80,7 +80,10 @@ export async function close(transaction: BlobTransaction, _: object): Promise<vo
     (await transaction.scan(letterRange(letter), 1)).length > 0
   if ((await hasAny('c')) || (await hasAny('v'))) throw s3Error('BucketNotEmpty')
   if (await hasAny('e'))
-    throw s3Error('OperationAborted', 'The bucket has notifications that are not delivered yet. Try again.')
+    throw s3Error(
+      'OperationAborted',
+      'The bucket has notifications that have not been delivered yet. Try again.',
+    )
   putJson(transaction, nameKey('s', 'closed'), true)
 }
 

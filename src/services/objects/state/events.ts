@@ -58,7 +58,10 @@ export async function recordEvent(
   if (!notifications?.rules.some(rule => matches(rule, change))) return
   const { count, last } = await backlogOf(transaction)
   if (count >= WAITING_MAX)
-    throw s3Error('SlowDown', `${count} notifications of this bucket wait. The log of its leader says why.`)
+    throw s3Error(
+      'SlowDown',
+      `${count} notifications of this bucket are pending. See the log of its leader for the cause.`,
+    )
   // Offsets jump after a loss of records. A counter would go back, and the relay would skip new events.
   const sequence = Math.max(transaction.offset, last + 1)
   const content =

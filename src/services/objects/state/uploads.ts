@@ -144,6 +144,10 @@ export async function abortUpload(transaction: BlobTransaction, address: UploadA
 /** Returns the manifest of a content with `partCount`. */
 export async function readManifest(view: BlobView, { id }: { id: string }): Promise<{ data: Buffer }> {
   const data = await view.get(idKey('m', id))
-  if (!data) throw s3Error('InternalError', 'The list of parts is lost. `loggerhead check` names all such.')
+  if (!data)
+    throw s3Error(
+      'InternalError',
+      'The list of parts is lost. `loggerhead check` lists all affected objects.',
+    )
   return { data }
 }

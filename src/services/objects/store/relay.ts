@@ -145,7 +145,7 @@ class Relay implements BucketJob {
     this.#leadership.logger.limited(
       `late ${this.bucketName}`,
       fields,
-      `notifications of ${this.bucketName} are late`,
+      `notifications of ${this.bucketName} are delayed`,
     )
   }
 }

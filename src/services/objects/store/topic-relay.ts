@@ -95,8 +95,10 @@ export class TopicRelay implements BucketJob {
 
   #requireRights({ topic }: BucketLog, { principal, needsListing }: Notifications): void {
     if (!this.#host.auth.canLogIn(principal))
-      throw new Error(`${principal.user} cannot log in any more: set the notifications as another user`)
+      throw new Error(
+        `${principal.user} can no longer authenticate: configure the notifications as another user`,
+      )
     if (needsListing && !this.#host.auth.allows(principal, onBlobLog(topic, AclOperation.DESCRIBE)))
-      throw new Error(`${principal.user} needs the right DESCRIBE on the topic ${topic}`)
+      throw new Error(`${principal.user} needs the permission DESCRIBE on the topic ${topic}`)
   }
 }

@@ -26,7 +26,7 @@ export class BodyLimiter {
    */
   async enter(bytes: number): Promise<() => void> {
     if (this.#bytes + bytes > BYTES_MAX)
-      throw new RegistryError('BUSY', 'too many schemas wait for this broker: try again')
+      throw new RegistryError('BUSY', 'too many schemas are pending on this broker: try again')
     this.#bytes += REQUEST_BYTES + bytes
     const isLarge = bytes > SMALL_BYTES
     if (isLarge) {

@@ -117,7 +117,7 @@ export class RegistryCall {
     if (number === LATEST_VERSION || (number > 0 && number < 2 ** 31)) return number
     throw new RegistryError(
       'INVALID_VERSION',
-      `the version is ${text}, and must be latest or a number from 1 to 2147483647`,
+      `the version is ${text}, but must be latest or a number from 1 to 2147483647`,
     )
   }
 
@@ -175,13 +175,16 @@ export class RegistryCall {
       ? await this.#parts.texts.parseBody(json, this.signal)
       : parseSmall(json.toString())
     if ('fault' in parsed)
-      throw new RegistryError('BAD_REQUEST', `the body is no JSON that the registry takes: ${parsed.fault}`)
-    if (parsed.value === null) throw new RegistryError('NO_BODY', 'the request needs a body')
+      throw new RegistryError(
+        'BAD_REQUEST',
+        `the body is not JSON that the registry accepts: ${parsed.fault}`,
+      )
+    if (parsed.value === null) throw new RegistryError('NO_BODY', 'the request requires a body')
     const fields = object(parsed.value, 'the body')
     if (hasTooManyValues({ ...fields, references: null }))
       throw new RegistryError(
         'BAD_REQUEST',
-        `beside its references, a body may have ${VALUES_MAX} values: send less metadata`,
+        `apart from its references, a body is limited to ${VALUES_MAX} values: send less metadata`,
       )
     return fields
   }
@@ -203,7 +206,7 @@ export class RegistryCall {
     if (JSON.stringify(beside).length > SMALL_BYTES)
       throw new RegistryError(
         'SCHEMA_TOO_LARGE',
-        `references, metadata and rules may have ${SMALL_BYTES} bytes together`,
+        `references, metadata and rules are limited to ${SMALL_BYTES} bytes in total`,
       )
     return {
       definition: { ...beside, schema },
@@ -237,7 +240,7 @@ export class RegistryCall {
   #number(name: string): number {
     const text = this.query.get(name) || '0'
     if (/^[+-]?\d+$/.test(text)) return Number(text)
-    throw new RegistryError('NOT_FOUND', `${name} is ${text}, and must be a number`)
+    throw new RegistryError('NOT_FOUND', `${name} is ${text}, but must be a number`)
   }
 }
 

@@ -36,5 +36,5 @@ export function responseTypeOf(header: string | undefined): string {
   const scores = TYPES.map(scoreOf)
   const best = Math.max(...scores)
   if (best > 0) return TYPES[scores.indexOf(best)]!
-  throw new RegistryError('NOT_ACCEPTABLE', `the registry answers only with ${TYPES.join(', ')}`)
+  throw new RegistryError('NOT_ACCEPTABLE', `the registry can respond only with ${TYPES.join(', ')}`)
 }

@@ -51,7 +51,7 @@ export class RegistryRights {
   require(operation: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS', subject: string): void {
     const name = topicOfSubject(subject)
     if (!this.#auth.authorize(this.#principal, onTopic(name, AclOperation[operation])))
-      throw this.refusal(`${operation} on the topic ${name}, whose rights the subject ${subject} has`)
+      throw this.refusal(`${operation} on the topic ${name}, whose ACLs apply to the subject ${subject}`)
   }
 
   /** Throws unless the user may read the config and the mode of a scope. All may read those of a context. */
@@ -72,6 +72,6 @@ export class RegistryRights {
   }
 
   refusal(right: string): RegistryError {
-    return new RegistryError('FORBIDDEN', `the user ${this.#principal.user} needs the right ${right}`)
+    return new RegistryError('FORBIDDEN', `the user ${this.#principal.user} needs the permission ${right}`)
   }
 }

@@ -65,7 +65,7 @@ type Search = (state: RegistryState, isCurrent: boolean) => SubjectVersion | und
 function searchOf(call: RegistryCall): Search {
   const { id } = call.parameters
   if (!/^[+-]?\d+$/.test(id!) || Number(id) !== (Number(id) | 0))
-    throw new RegistryError('NOT_FOUND', `the id is ${id}, and must be a number`)
+    throw new RegistryError('NOT_FOUND', `the id is ${id}, but must be a number`)
   const scope = qualifySubject(call.query.get('subject') ?? '', call.context)
   return (state, isCurrent) => {
     const hint = resolveAlias(state, scope)

@@ -73,7 +73,7 @@ async function setConfig(call: RegistryCall) {
   if (wanted !== undefined && !level)
     throw new RegistryError(
       'INVALID_LEVEL',
-      `compatibility is ${wanted}, and must be one of ${COMPATIBILITY_LEVELS.join(', ')}`,
+      `compatibility is ${wanted}, but must be one of ${COMPATIBILITY_LEVELS.join(', ')}`,
     )
   const isSent = (name: string) => (name === 'compatibilityLevel' ? 'compatibility' : name) in fields
   const sent = Object.entries(readConfig({ ...fields, compatibilityLevel: level })).filter(([name]) =>
@@ -114,7 +114,7 @@ async function setMode(call: RegistryCall) {
   if (!mode && fields.mode !== null)
     throw new RegistryError(
       'INVALID_MODE',
-      `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
+      `mode is ${wanted ?? 'missing'}, but must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()
   await call.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') })

@@ -135,7 +135,7 @@ export class RegistryFollower {
   /** Resolves with whether all that a copy has now is committed. If not, the caller must read again. */
   async whenCommitted(copy: StateReplica): Promise<boolean> {
     const { commit } = copy
-    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'too few replicas of _schemas answer')
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'too few replicas of _schemas are responding')
     if (commit) await withTimeout(this.#options.clock, TIMEOUT_MS, commit, late, 'commit-schemas')
     return !copy.isStale
   }
@@ -246,7 +246,10 @@ export class RegistryFollower {
 
   #apply(state: RegistryState, { offset, timestamp, key, value, isLoss }: SharedRecord): void {
     if (isLoss) {
-      const text = `_schemas has lost records below offset ${offset + 1}, so schemas may be missing, and new ones get much higher ids. After a restore this is expected, and concerns only schemas that were newer than the backup`
+      const text =
+        `_schemas has lost records below offset ${offset + 1}, so schemas may be missing, and new ones ` +
+        'get much higher ids. This is expected after a restore, and then affects only schemas newer than ' +
+        'the backup'
       this.#options.logger.limited('schemas-lost', { event: 'schemas-lost', offset }, text)
     }
     const reason = state.apply({

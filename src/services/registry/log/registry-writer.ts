@@ -113,7 +113,7 @@ export class RegistryWriter {
       .call({ topic: SCHEMAS_TOPIC, index: 0 }, registryWriteMethod, { command, owner }, options)
       .catch(error => {
         if (wasNotApplied(error) || !isFailoverError(error)) throw error
-        throw new KafkaError('REQUEST_TIMED_OUT', `the leader of ${SCHEMAS_TOPIC} has not answered`)
+        throw new KafkaError('REQUEST_TIMED_OUT', `the leader of ${SCHEMAS_TOPIC} did not respond`)
       })
   }
 
@@ -136,10 +136,14 @@ export class RegistryWriter {
     const { form } = this.#options.log
     const [first] = broken
     if (form && form.partitions > 1)
-      return `_schemas has ${form.partitions} partitions, and must have one: run \`loggerhead schema export\`, \`loggerhead topic delete _schemas\` and \`loggerhead schema import\``
+      return (
+        `_schemas has ${form.partitions} partitions, but must have one: run \`loggerhead schema ` +
+        'export`, `loggerhead topic delete _schemas` and `loggerhead schema import`'
+      )
     return (
       first &&
-      `the schema at offset ${first[1]} of _schemas cannot be read, so its id might be given out again: produce a good record or a tombstone with the key ${first[0].slice(0, 1_000)}`
+      `the schema at offset ${first[1]} of _schemas cannot be read, so its id might be reused: produce ` +
+        `a valid record or a tombstone with the key ${first[0].slice(0, 1_000)}`
     )
   }
 
@@ -157,7 +161,7 @@ export class RegistryWriter {
         if (clock.mono() > deadlineMs)
           throw new RegistryError(
             'TIMEOUT',
-            'the registry has too many writes, and has not made this one: try again',
+            'the registry has too many pending writes and did not apply this one: try again',
           )
         const before = usageOf(copy.state)
         const { records, response, reused } = await decide(
@@ -180,14 +184,16 @@ export class RegistryWriter {
       } catch (error) {
         if (error instanceof RegistryError) return end(error)
         if (error instanceof KafkaError)
-          return end(new RegistryError('STORE_ERROR', `_schemas takes no records: ${error.message}`))
+          return end(new RegistryError('STORE_ERROR', `_schemas is rejecting records: ${error.message}`))
         throw error
       }
     }
   }
 
   #warnOfReuse({ subject, id }: NonNullable<RegistryDecision['reused']>): void {
-    const text = `an import into ${subject} names the id ${id}, which a deleted schema may have had. Unless it is the same schema, older records with this id are misread`
+    const text =
+      `an import into ${subject} specifies the id ${id}, which a deleted schema may have used. Unless it ` +
+      'is the same schema, older records with this id will be misread'
     this.#options.logger.limited('schema-id-reused', { event: 'schema-id-reused', subject, id }, text)
   }
 

@@ -130,7 +130,7 @@ export class SchemaStore {
     if (obstacle && obstacle !== this.#obstacle)
       this.#options.logger.warn(
         { event: 'schemas-not-writable' },
-        `the schema registry takes no writes: ${obstacle}`,
+        `the schema registry is rejecting writes: ${obstacle}`,
       )
     this.#obstacle = obstacle
   }

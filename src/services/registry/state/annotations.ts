@@ -86,10 +86,12 @@ export function requireRunnable(ruleSet: RuleSet | undefined): void {
   const names = new Set<string>()
   for (const [index, { name, type, mode }] of ruleSetRulesOf(ruleSet).entries()) {
     const refuse = (remedy: string) => new RegistryError('INVALID_RULES', `rule ${name ?? index}: ${remedy}`)
-    if (!name || names.has(name)) throw refuse('give it a name that no other rule has')
+    if (!name || names.has(name)) throw refuse('give it a unique name')
     if (!type) throw refuse('give it a type')
     if (MIGRATION_MODES.includes(mode) !== index < (ruleSet!.migrationRules?.length ?? 0))
-      throw refuse(`the modes ${MIGRATION_MODES.join(', ')} are for migrationRules, and only these`)
+      throw refuse(
+        `migrationRules must use the modes ${MIGRATION_MODES.join(', ')}, and other rules must not`,
+      )
     names.add(name)
   }
 }

@@ -105,7 +105,7 @@ function deleteVersion(
   if (version.deletion && !isPermanent)
     throw new RegistryError(
       'VERSION_SOFT_DELETED',
-      `${name} is soft-deleted already: add permanent=true to remove it for good`,
+      `${name} is already soft-deleted: add permanent=true to delete it permanently`,
     )
   requireWritable(state, subject)
   requireUnreferenced(state, version, referrer => isPermanent || !referrer.deletion)
@@ -134,7 +134,7 @@ async function deleteSubject(
   if (live.length === 0 && !isPermanent)
     throw new RegistryError(
       'SUBJECT_SOFT_DELETED',
-      `${subject} is soft-deleted already: add permanent=true to remove it for good`,
+      `${subject} is already soft-deleted: add permanent=true to delete it permanently`,
     )
   requireWritable(state, subject)
   const versions = isPermanent ? all : live
@@ -235,7 +235,9 @@ async function setMode(
     ? state.countLive(isAll ? undefined : contextOf(scope))
     : liveVersionsOf(state, scope).length
   if (live > 0) {
-    const text = `${scope || 'the registry'} has schemas, whose ids an import could contradict: delete them, or add force=true`
+    const text =
+      `${scope || 'the registry'} has schemas whose ids could conflict with an import: delete them, or ` +
+      'add force=true'
     throw new RegistryError('NOT_PERMITTED', text)
   }
   const deleted: SubjectVersion[] = []
@@ -276,7 +278,7 @@ function deleteContext(state: RegistryState, context: string): RegistryDecision 
   if (first?.startsWith(scope))
     throw new RegistryError(
       'CONTEXT_NOT_EMPTY',
-      `the context ${context} has subjects: delete them for good first`,
+      `the context ${context} has subjects: delete them permanently first`,
     )
   return {
     records: state.contexts.has(context) ? state.tombstonesOf({ keytype: 'CONTEXT', context }) : [],

@@ -28,9 +28,7 @@ export const text: JsonFieldReader<string> = (value, name) =>
 
 export const int32: JsonFieldReader<number> = (value, name) => {
   const number = typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value
-  return typeof number === 'number' && number === (number | 0)
-    ? number
-    : refuse(name, 'a whole number of 32 bits')
+  return typeof number === 'number' && number === (number | 0) ? number : refuse(name, 'a 32-bit integer')
 }
 
 export const flag: JsonFieldReader<boolean> = (value, name) =>

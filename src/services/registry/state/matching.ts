@@ -202,6 +202,8 @@ export async function findIncompatibility(
   }
   const foreign = olders[foreignAt]
   if (!foreign) return undefined
-  const reason = `its type is ${schemaType}, and was ${foreign.schema.definition.schemaType}: keep the type, or use another subject`
+  const reason =
+    `its type is ${schemaType}, but was ${foreign.schema.definition.schemaType}: keep the type, or use ` +
+    'another subject'
   return { version: foreign.version, reasons: [reason] }
 }

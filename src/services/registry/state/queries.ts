@@ -219,7 +219,7 @@ export function resolveReferences(
   visit({ context, definition })
   if (bytes > SIZE_FACTOR * limits.schemaBytesMax) {
     const problem = `with its references, the schema has ${bytes} bytes, more than ${SIZE_FACTOR} times the limit for one`
-    throw limitError('SCHEMA_TOO_LARGE', limits, 'schemaBytesMax', problem, 'refer to less')
+    throw limitError('SCHEMA_TOO_LARGE', limits, 'schemaBytesMax', problem, 'use fewer or smaller references')
   }
   const references = definition.references.map(one => ({ ...one, version: require(context, one).version }))
   return { definition: { ...definition, references }, dependencies }

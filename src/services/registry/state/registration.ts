@@ -97,7 +97,7 @@ export async function decideRegistration(
   if (version !== next && !isImport)
     throw new RegistryError(
       'INVALID_SCHEMA',
-      `the next version of ${subject} is ${next}, not ${version}: name that one, or none`,
+      `the next version of ${subject} is ${next}, not ${version}: specify that version, or omit it`,
     )
   return addVersion(inspection, subject, version, id ?? state.nextId(contextOf(subject)), prepared.definition)
 }
@@ -131,7 +131,7 @@ export function requireWritable(state: RegistryState, scope: string): void {
   if (mode === 'READONLY' || mode === 'READONLY_OVERRIDE')
     throw new RegistryError(
       'NOT_PERMITTED',
-      `${scope || 'the registry'} has the mode ${mode}: set READWRITE to change it`,
+      `${scope || 'the registry'} is in mode ${mode}: set the mode to READWRITE to change it`,
     )
 }
 
@@ -140,8 +140,8 @@ function requireMode(state: RegistryState, { subject, id }: SchemaRegistration):
   if (isImporting(modeOf(state, subject)) === (id !== undefined)) return
   const text =
     id === undefined
-      ? `${subject} has the mode IMPORT: name the id of the schema, or set READWRITE`
-      : `only an import may name an id: leave it out, or set the mode IMPORT for ${subject}`
+      ? `${subject} is in mode IMPORT: specify the id of the schema, or set the mode to READWRITE`
+      : `only an import may specify an id: omit it, or set the mode to IMPORT for ${subject}`
   throw new RegistryError('NOT_PERMITTED', text)
 }
 
@@ -192,11 +192,14 @@ function addVersion(
   if (id > INT32_MAX || version > INT32_MAX)
     throw refuse(`${subject} has no ids or versions left: use another context`)
   if (known && !isSameDefinition(known.definition, definition))
-    throw refuse(`the id ${id} has another schema in the context ${context}: import into another context`)
+    throw refuse(
+      `the id ${id} belongs to another schema in the context ${context}: import into another context`,
+    )
   const taken = state.findVersion(subject, version)
   if (taken && taken.schema !== known)
     throw refuse(
-      `version ${version} of ${subject} has the id ${taken.schema.id}: delete it for good first, or name another version`,
+      `version ${version} of ${subject} has the id ${taken.schema.id}: delete it permanently first, or ` +
+        'specify another version',
     )
   // A soft-deleted version with the same id gives way, unless a schema refers to it.
   const replaced = (known ? versionsIn(known, subject) : []).filter(
@@ -226,7 +229,7 @@ function requireRoomForVersion(
   const { state, limits, held } = view
   const { length } = state.versionsOf(subject)
   const refuse = (limit: 'subjectsMax' | 'versionsMax' | 'contextsMax', problem: string) =>
-    limitError('NOT_PERMITTED', limits, limit, problem, 'delete some for good')
+    limitError('NOT_PERMITTED', limits, limit, problem, 'delete some permanently')
   if (length >= limits.versionsMax) throw refuse('versionsMax', `${subject} has ${length} versions`)
   if (length === 0 && !isFairShare(held?.subjects ?? 0, limits.subjectsMax - state.subjects.size - 1))
     throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
@@ -243,7 +246,7 @@ export function requireRoom({ state, limits, held }: RegistryView, bytes: number
       limits,
       'bytesMax',
       `the registry has ${state.bytes} bytes${held?.bytes ? `, ${held.bytes} of them from this user` : ''}`,
-      'delete schemas for good',
+      'delete schemas permanently',
     )
 }
 

@@ -40,7 +40,7 @@ function readReference(value: unknown, place: string): SchemaReference {
   const [name, subject] = [optional(fields, 'name', text), optional(fields, 'subject', text)]
   const version = optional(fields, 'version', int32)
   if (name !== undefined && subject !== undefined && version !== undefined) return { name, subject, version }
-  throw new RegistryError('INVALID_SCHEMA', 'each reference needs a name, a subject and a version')
+  throw new RegistryError('INVALID_SCHEMA', 'each reference requires a name, a subject and a version')
 }
 
 /**

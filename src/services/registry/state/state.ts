@@ -257,7 +257,7 @@ export class RegistryState {
     const known = this.findById(context, id)
     // Two registries have taken writes at once. Confluent's also keeps the first.
     if (known && known.definition.schema !== definition.schema)
-      return `the id ${id} already has another schema`
+      return `the id ${id} already belongs to another schema`
     this.#remove(this.findVersion(subject, number))
     const schema = this.findById(context, id) ?? this.#addSchema(context, id, definition)
     const version: SubjectVersion = {

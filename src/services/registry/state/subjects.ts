@@ -61,7 +61,7 @@ export function requireScope(scope: string): void {
   const { context, name } = splitSubject(scope)
   if (context.length > CONTEXT_LENGTH_MAX)
     refuse(scope, `its context has more than ${CONTEXT_LENGTH_MAX} characters`)
-  if (/\p{Cc}/u.test(scope)) refuse(scope, 'it has a control character')
+  if (/\p{Cc}/u.test(scope)) refuse(scope, 'it contains a control character')
   if (name === '__GLOBAL' || name === '__EMPTY' || context === ANY_CONTEXT)
     refuse(scope, 'the name is reserved')
 }
@@ -76,6 +76,6 @@ export function requireSubject(subject: string): void {
 function refuse(subject: string, reason: string): never {
   throw new RegistryError(
     'INVALID_SUBJECT',
-    `${JSON.stringify(subject.slice(0, 300))} cannot be a subject: ${reason}`,
+    `${JSON.stringify(subject.slice(0, 300))} is not a valid subject: ${reason}`,
   )
 }

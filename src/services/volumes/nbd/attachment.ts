@@ -100,7 +100,9 @@ export class NbdAttachment {
 
   #warnOfCache(): void {
     const [volume, holder] = [this.#volume.name, this.#claim.holder]
-    const text = `${holder} writes ${volume}, which has changed since that holder lost a connection. If its client has reconnected by itself, its cache is stale: unmount the volume, and check its file system`
+    const text =
+      `${holder} is writing to ${volume}, which has changed since that holder lost a connection. If its ` +
+      'client reconnected automatically, its cache is stale: unmount the volume and check its file system'
     this.#session.host.logger.warn({ event: 'volume-cache-suspect', volume, holder }, text)
   }
 

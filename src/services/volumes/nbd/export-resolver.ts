@@ -30,7 +30,7 @@ export class ExportResolver {
     const { address } = session
     const [, name = '', holder, snapshot] = /^([^/@]*)(?:\/(.*)|@(.*))?$/.exec(exportName) ?? []
     if (!isExportName(name) || !isExportName(holder ?? snapshot ?? name, HOLDER_LENGTH_MAX))
-      failVolume('NoSuchVolume', 'the name of an export is VOLUME, VOLUME/HOLDER or VOLUME@SNAPSHOT')
+      failVolume('NoSuchVolume', 'an export name must be VOLUME, VOLUME/HOLDER or VOLUME@SNAPSHOT')
     session.require('READ', name)
     const volume = await session.hold(() => this.#volumes.find(name))
     if (!volume) failVolume('NoSuchVolume', `there is no volume ${name}: run \`loggerhead volume create\``)

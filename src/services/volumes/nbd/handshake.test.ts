@@ -27,7 +27,7 @@ test('describes the exports that a client may use, and refuses wrong options wit
     for (const name of ['db', 'db@monday', 'shown/a']) expect((await client.info(name)).flags).toBe(READ_ONLY)
 
     for (const name of ['', 'db/', 'db/a@monday', 'db/a/b', '../db'])
-      expect(await outcomeOf(client.go(name))).toMatch(/^ERR_UNKNOWN the name of an export is VOLUME, /)
+      expect(await outcomeOf(client.go(name))).toMatch(/^ERR_UNKNOWN an export name must be VOLUME, /)
     expect(await outcomeOf(client.go('other'))).toMatch(/^ERR_UNKNOWN .*loggerhead volume create/)
     expect(await outcomeOf(client.go('db@friday'))).toBe('ERR_UNKNOWN there is no snapshot friday')
     expect(await outcomeOf(client.go('foreign/a'))).toMatch(/^ERR_POLICY .*address/)
@@ -92,7 +92,7 @@ test('a client without a certificate has the rights of ANONYMOUS, also after it 
       await fixture.grant({ bob: ['READ TOPIC __volume.db'] })
       await cluster.until(() => early.isClosed, 2_500)
       expect(await outcomeOf(open('db'))).toBe(
-        'ERR_POLICY the user ANONYMOUS needs the right READ on the topic __volume.db',
+        'ERR_POLICY the user ANONYMOUS needs the permission READ on the topic __volume.db',
       )
       expect(await (await connect()).list()).toEqual([])
       await fixture.grant({ ANONYMOUS: ['READ TOPIC __volume.db'] })
@@ -114,7 +114,7 @@ test('logs why a client is refused, and that a holder can only read', async () =
     { logger },
   )
   expect(lines).toEqual([
-    expect.stringMatching(/10.0.0.1 of NBD can only read db\/b: another holder/),
-    expect.stringMatching(/10.0.0.1 of NBD was refused: there is no volume bd/),
+    expect.stringMatching(/NBD client 10.0.0.1 can only read db\/b: another holder/),
+    expect.stringMatching(/NBD client 10.0.0.1 was refused: there is no volume bd/),
   ])
 })

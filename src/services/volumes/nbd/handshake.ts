@@ -82,7 +82,7 @@ export class NbdHandshake {
       await host.backgroundWork.pause()
       const head = await this.#read(16)
       if (head.readBigUInt64BE() !== NbdMagic.OPTION)
-        throw new ProtocolViolation('an option has a wrong magic')
+        throw new ProtocolViolation('an option has an invalid magic number')
       if (head.readUInt32BE(12) > OPTION_BYTES_MAX) throw new ProtocolViolation('an option is too long')
       this.#option = head.readUInt32BE(8)
       const data = await this.#read(head.readUInt32BE(12))
@@ -99,13 +99,13 @@ export class NbdHandshake {
         await this.#reply(ERRORS[code] ?? NbdReply.ERR_POLICY, Buffer.from(error.message))
       }
     }
-    throw new ProtocolViolation(`the client has sent ${OPTIONS_MAX} options, and has chosen no export`)
+    throw new ProtocolViolation(`the client sent ${OPTIONS_MAX} options without choosing an export`)
   }
 
   async #answer(data: Buffer): Promise<NegotiatedExport | undefined> {
     const option = this.#option
     if (this.#needsTls && option !== NbdOption.STARTTLS && option !== NbdOption.ABORT)
-      throw new CommandError('ERR_TLS_REQD', 'this port demands TLS: use nbds://')
+      throw new CommandError('ERR_TLS_REQD', 'this port requires TLS: use nbds://')
     switch (option) {
       case NbdOption.EXPORT_NAME: {
         const agreement = await this.#open(data.toString())
@@ -155,14 +155,17 @@ export class NbdHandshake {
     const exported = await this.#resolver.open(this.#session, name, command)
     // The client can only say "permission denied", or "read-only".
     if (command === 'open' && name.includes('/') && !exported.attachment)
-      this.#logRefusal('read-only', `can only read ${name}: another holder has it, or it may not write`)
+      this.#logRefusal(
+        'read-only',
+        `can only read ${name}: another holder has attached it, or the client is not allowed to write`,
+      )
     return { ...exported, isStructured: this.#isStructured, hasAllocation: this.#allocationOf === name }
   }
 
   #logRefusal(cause: string, text: string): void {
     const { client, host } = this.#session
     const fields = { event: 'volume-refused', client: client.host }
-    host.logger.limited(`nbd ${cause}`, fields, `the client ${client.host} of NBD ${text}`, 'info')
+    host.logger.limited(`nbd ${cause}`, fields, `the NBD client ${client.host} ${text}`, 'info')
   }
 
   async #startTls(data: Buffer): Promise<void> {
@@ -170,9 +173,9 @@ export class NbdHandshake {
     if (!session.client.startTls)
       throw new CommandError(
         'ERR_POLICY',
-        'this port has no TLS: put nbds:// into loggerhead.volumes.listeners',
+        'TLS is not enabled on this port: use nbds:// in loggerhead.volumes.listeners',
       )
-    if (!this.#needsTls) throw new CommandError('ERR_INVALID', 'the connection has TLS already')
+    if (!this.#needsTls) throw new CommandError('ERR_INVALID', 'the connection already uses TLS')
     parse(data, () => {})
     const principal = await this.#inTime(session.client.startTls(this.#encode(NbdReply.ACK, [])))
     if (principal)
@@ -183,7 +186,7 @@ export class NbdHandshake {
   async #matchContexts(data: Buffer, isChoice: boolean): Promise<void> {
     if (isChoice) this.#allocationOf = undefined
     if (isChoice && !this.#isStructured)
-      throw new CommandError('ERR_INVALID', 'ask for structured replies first')
+      throw new CommandError('ERR_INVALID', 'negotiate structured replies first')
     const [name, ...queries] = parse(data, fields => {
       const texts = [fields.text()]
       for (let left = fields.take(4).readUInt32BE(); left > 0; left--) texts.push(fields.text())
@@ -221,7 +224,7 @@ export class NbdHandshake {
   #inTime<Result>(waiting: Promise<Result>): Promise<Result> {
     const { clock } = this.#session.host
     const beganMs = clock.mono()
-    const late = () => new ProtocolViolation(`the handshake has taken more than ${HANDSHAKE_MS} ms`)
+    const late = () => new ProtocolViolation(`the handshake took more than ${HANDSHAKE_MS} ms`)
     return withTimeout(clock, Math.max(0, this.#leftMs), waiting, late, 'nbd-handshake').finally(() => {
       this.#leftMs -= clock.mono() - beganMs
     })
@@ -239,7 +242,8 @@ function parse<Result>(
   data: Buffer,
   read: (fields: { take(bytes: number): Buffer; text(): string }) => Result,
 ) {
-  const malformed = () => new CommandError('ERR_INVALID', 'the length of the option does not fit its fields')
+  const malformed = () =>
+    new CommandError('ERR_INVALID', 'the length of the option does not match its fields')
   let at = 0
   const take = (bytes: number) => {
     at += bytes

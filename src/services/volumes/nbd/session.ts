@@ -40,7 +40,7 @@ export class NbdSession {
     if (!this.allows(right, volume, false))
       failVolume(
         'AccessDenied',
-        `the user ${this.principal.user} needs the right ${right} on the topic __volume.${volume}`,
+        `the user ${this.principal.user} needs the permission ${right} on the topic __volume.${volume}`,
       )
   }
 

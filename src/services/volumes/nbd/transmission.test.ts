@@ -98,7 +98,7 @@ test('a deleted snapshot or volume answers with errors, never with zeros', () =>
     const [snapshot, reader] = [await open('db@monday', { isStructured: true }), await open('db')]
     expect(String(await snapshot.read(0, 3))).toBe('old')
     await volume.write('deleteSnapshot', { name: 'monday' })
-    expect(await outcomeOf(snapshot.read(0, 3))).toBe('EIO the snapshot is deleted')
+    expect(await outcomeOf(snapshot.read(0, 3))).toBe('EIO the snapshot has been deleted')
     await volume.delete()
     expect([await outcomeOf(reader.read(0, 3)), await outcomeOf(disk.write(0, bytesOf(1)))]).toEqual([
       'EIO',

@@ -183,7 +183,7 @@ export class NbdTransmission {
       const { message } = error as Error
       const fields = { event: 'volume-request-failed', volume, client: client.host }
       if (errno === 'EIO')
-        host.logger.limited(`nbd ${volume}`, fields, `a request for ${volume} has failed: ${message}`)
+        host.logger.limited(`nbd ${volume}`, fields, `a request for ${volume} failed: ${message}`)
       // After an error that nobody has foreseen, a write could still be stored. It must get no answer.
       if (!code && !(error instanceof KafkaError)) return client.close()
       this.#metrics.record(request.command, errno, 0)
@@ -221,18 +221,18 @@ export class NbdTransmission {
     if (right === 'WRITE' && !attachment)
       throw new CommandError(
         'ReadOnly',
-        `the export is read-only: only the one holder of ${volume.name} writes`,
+        `the export is read-only: only the holder of ${volume.name} can write`,
       )
     this.#session.require(right, volume.name)
     if (flags & ~(CommandFlag.FUA | (FLAGS[command] ?? 0)))
-      failVolume('Invalid', 'a flag does not fit the command')
+      failVolume('Invalid', 'a flag is not valid for the command')
     if (offset + length > size)
       failVolume(isWrite ? 'NoSpace' : 'Invalid', `the export has only ${size} bytes`)
   }
 
   async #blockStatus(request: Request): Promise<Buffer[]> {
     if (!this.#agreement.hasAllocation || request.length === 0)
-      failVolume('Invalid', `BLOCK_STATUS needs a length, and the context ${ALLOCATION.name}`)
+      failVolume('Invalid', `BLOCK_STATUS requires a length and the context ${ALLOCATION.name}`)
     const extents = await this.#disk.extents(request.offset, request.length)
     const descriptors = extents
       .slice(0, request.flags & CommandFlag.REQ_ONE ? 1 : undefined)
@@ -247,7 +247,8 @@ export class NbdTransmission {
 }
 
 function decode(head: Buffer): Request {
-  if (head.readUInt32BE() !== NbdMagic.REQUEST) throw new ProtocolViolation('a request has a wrong magic')
+  if (head.readUInt32BE() !== NbdMagic.REQUEST)
+    throw new ProtocolViolation('a request has an invalid magic number')
   return {
     flags: head.readUInt16BE(4),
     command: head.readUInt16BE(6),

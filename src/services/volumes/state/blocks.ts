@@ -159,7 +159,7 @@ async function requireWriter(
   const header = await requireHeader(view)
   requireRule(header, address, true)
   if (epoch !== header.epoch) failVolume('StaleEpoch', 'the volume was opened or attached again')
-  if (endBytes > header.size) failVolume('NoSpace', 'the write ends after the end of the volume')
+  if (endBytes > header.size) failVolume('NoSpace', 'the write extends beyond the end of the volume')
   return header
 }
 
@@ -167,6 +167,6 @@ async function requireReader(view: BlobView, { address, snapshot }: VolumeRange)
   const header = await requireHeader(view)
   requireRule(header, address)
   if (snapshot !== undefined && !header.snapshots.includes(snapshot))
-    failVolume('NoSuchSnapshot', 'the snapshot is deleted')
+    failVolume('NoSuchSnapshot', 'the snapshot has been deleted')
   return { header, viewer: snapshot ?? header.generation }
 }

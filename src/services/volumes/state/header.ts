@@ -68,7 +68,7 @@ export function failVolume(code: VolumeErrorCode, message: string): never {
 export const findHeader = memoizedJsonReader<VolumeHeader>(VOLUME_HEADER)
 
 export async function requireHeader(view: BlobView): Promise<VolumeHeader> {
-  return (await findHeader(view)) ?? failVolume('NoSuchVolume', 'the creation of the volume has not finished')
+  return (await findHeader(view)) ?? failVolume('NoSuchVolume', 'the volume is still being created')
 }
 
 export function putHeader(transaction: BlobTransaction, header: VolumeHeader): void {
@@ -79,7 +79,10 @@ export function putHeader(transaction: BlobTransaction, header: VolumeHeader): v
 export function requireRule({ rules }: VolumeHeader, address: string, isWrite = false): StoredRule {
   const rule = findRule(rules, address)
   if (!rule)
-    failVolume('AccessDenied', "the volume's list lacks the client's address: see `loggerhead volume allow`")
-  if (isWrite && rule.isReadOnly) failVolume('AccessDenied', 'the address of the client may only read')
+    failVolume(
+      'AccessDenied',
+      "the client's address is not in the volume's list: see `loggerhead volume allow`",
+    )
+  if (isWrite && rule.isReadOnly) failVolume('AccessDenied', 'the address of the client has read-only access')
   return rule
 }

@@ -52,7 +52,7 @@ export interface VolumeConfig {
 }
 
 async function initialize(transaction: BlobTransaction, { size, rules }: VolumeConfig): Promise<void> {
-  if (await findHeader(transaction)) failVolume('AlreadyExists', 'the volume exists')
+  if (await findHeader(transaction)) failVolume('AlreadyExists', 'the volume already exists')
   requireSize(size)
   const epoch = transaction.offset
   const attachment = { holder: '', connection: epoch, epoch }

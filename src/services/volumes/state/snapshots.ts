@@ -34,9 +34,10 @@ const snapshotKey = (name: string) => Buffer.from(`s${name}`)
 export async function snapshot(transaction: BlobTransaction, { name }: Named): Promise<VolumeSnapshot> {
   const header = await requireHeader(transaction)
   const { generation, size, snapshots } = header
-  if (await transaction.has(snapshotKey(name))) failVolume('AlreadyExists', `the snapshot ${name} exists`)
+  if (await transaction.has(snapshotKey(name)))
+    failVolume('AlreadyExists', `the snapshot ${name} already exists`)
   if (snapshots.length >= SNAPSHOTS_MAX)
-    failVolume('Invalid', `a volume has at most ${SNAPSHOTS_MAX} snapshots: delete one first`)
+    failVolume('Invalid', `a volume is limited to ${SNAPSHOTS_MAX} snapshots: delete one first`)
   const taken = { name, generation, size, createdMs: transaction.nowMs }
   putJson(transaction, snapshotKey(name), taken)
   putHeader(transaction, { ...header, generation: generation + 1, snapshots: [...snapshots, generation] })
@@ -60,7 +61,7 @@ export async function rollback(
   if (hasLease(transaction, header.attachment))
     failVolume(
       'InUse',
-      `${header.attachment.holder} holds the volume: disconnect it, or wait until its lease has ended`,
+      `${header.attachment.holder} holds the volume: disconnect it, or wait until its lease expires`,
     )
   const later = (await listSnapshots(transaction)).filter(one => one.generation > generation)
   for (const one of later) transaction.delete(snapshotKey(one.name))

@@ -43,7 +43,7 @@ export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost'
       if (key && secret && !auth.isProtected)
         throw s3Error(
           'InvalidAccessKeyId',
-          'Beside the fixed key, others count only if the cluster has logins or access rules.',
+          'Keys other than the static one are accepted only if the cluster uses authentication or ACLs.',
         )
       return key
     },

@@ -79,7 +79,7 @@ function checkHeaderV4(
   requireRecent(timeMs, keys, nowMs)
   const payloadHash = request.headers.get('x-amz-content-sha256') ?? ''
   if (!payloadHash && !keys.isOpen)
-    throw s3Error('InvalidRequest', 'The request needs the header x-amz-content-sha256.')
+    throw s3Error('InvalidRequest', 'The request requires the header x-amz-content-sha256.')
   const claim = { credential, names: names.split(';'), signature, timeMs, payloadHash }
   return checkV4(request, request, keys, claim, 'AuthorizationHeaderMalformed')
 }
@@ -134,7 +134,7 @@ function checkQueryV2(request: SignedRequest, keys: KeyLookup, nowMs: number): V
   const { query } = request
   const [expires = '', signature] = [query.get('Expires'), query.get('Signature')]
   if (!signature || !/^\d+$/.test(expires))
-    throw s3Error('AccessDenied', 'A URL with AWSAccessKeyId also needs Expires and Signature.')
+    throw s3Error('AccessDenied', 'A URL with AWSAccessKeyId also requires Expires and Signature.')
   requireUnexpired(Number(expires) * 1000, nowMs)
   return checkV2(
     withQueryAsHeaders(request, 'header'),
@@ -190,7 +190,10 @@ function withQueryAsHeaders(request: SignedRequest, winner: 'query' | 'header'):
 function headerOf(name: string, text: string): [name: string, value: string] {
   const value = utf8BytesOf(text.trim())
   if (!isHeaderName(name) || /[^\t -~\x80-\xff]/.test(value))
-    throw s3Error('InvalidArgument', `${JSON.stringify(name)} has a character that a header cannot have.`)
+    throw s3Error(
+      'InvalidArgument',
+      `${JSON.stringify(name)} contains a character that is not allowed in a header.`,
+    )
   return [name.toLowerCase(), value]
 }
 
@@ -210,7 +213,7 @@ function timeOf(timestamp: string): number {
 }
 
 function requireRecent(timeMs: number, keys: KeyLookup, nowMs: number): void {
-  if (!(timeMs >= 0)) throw s3Error('AccessDenied', 'A signed request needs a valid x-amz-date or Date.')
+  if (!(timeMs >= 0)) throw s3Error('AccessDenied', 'A signed request requires a valid x-amz-date or Date.')
   if (Math.abs(timeMs - nowMs) > SKEW_MS_MAX && !keys.isOpen)
     throw s3Error('RequestTimeTooSkewed', undefined, { ServerTime: new Date(nowMs).toISOString() })
 }

@@ -42,7 +42,7 @@ export function authenticateForm(fields: Fields, keys: KeyLookup): string | unde
   const credential = credentialOf(field('x-amz-credential'), field('x-amz-date'))
   if (!policy || !signature || !(isV2 || (credential && field('x-amz-algorithm') === V4))) {
     const names = 'policy, x-amz-algorithm, x-amz-credential, x-amz-date and x-amz-signature'
-    throw s3Error('InvalidArgument', `A signed form needs valid values for ${names}.`)
+    throw s3Error('InvalidArgument', `A signed form requires valid values for ${names}.`)
   }
   if (keys.isOpen) return S3_ANONYMOUS
   const accessKeyId = isV2 ? field('awsaccesskeyid') : credential!.accessKeyId

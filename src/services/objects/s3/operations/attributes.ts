@@ -34,7 +34,7 @@ export function objectAttributesOf(headers: Headers): ObjectAttributes {
     const isMetadata = name.startsWith(METADATA)
     if (!isMetadata && !STANDARD_HEADERS.includes(name)) continue
     if (!isHeaderName(name))
-      throw s3Error('InvalidArgument', `${JSON.stringify(name)} cannot be the name of a header.`)
+      throw s3Error('InvalidArgument', `${JSON.stringify(name)} is not a valid header name.`)
     const value = headerValueOf(name === 'content-encoding' ? withoutAwsChunked(sent) : sent)
     if (value !== '' || isMetadata) stored[name] = value
     if (isMetadata) metadataBytes += name.length - METADATA.length + value.length
@@ -73,9 +73,9 @@ export function tagFields(tags: S3Tags = []): XmlFields {
 }
 
 function requireTags(tags: S3Tags, countMax = TAGS_MAX): S3Tags {
-  if (tags.length > countMax) throw s3Error('InvalidTag', `There may be at most ${countMax} tags.`)
+  if (tags.length > countMax) throw s3Error('InvalidTag', `At most ${countMax} tags are allowed.`)
   if (tags.some(([key, value]) => key === '' || key.length > 128 || value.length > 256))
-    throw s3Error('InvalidTag', 'A tag needs a key of 1 to 128 characters, and a value of at most 256.')
+    throw s3Error('InvalidTag', 'A tag requires a key of 1 to 128 characters, and a value of at most 256.')
   if (new Map(tags).size < tags.length) throw s3Error('InvalidTag', 'Two tags have the same key.')
   return tags.toSorted(([a], [b]) => (a < b ? -1 : 1))
 }

@@ -50,7 +50,7 @@ async function sourceOf(call: S3Call) {
   // Some clients escape the slashes too.
   const [, bucketName, key] = /^\/?([^/]+)\/(.+)$/s.exec(decodeUrlPart(path ?? '')) ?? []
   if (!bucketName || !key)
-    throw s3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, with escapes.')
+    throw s3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, URL-encoded.')
   // A public prefix shows only current versions.
   await call.authorize('READ', bucketName, query === undefined ? key : undefined)
   const conditions = readConditionsOf(call.headers, 'x-amz-copy-source-')
@@ -60,7 +60,7 @@ async function sourceOf(call: S3Call) {
 async function copyObject(call: S3Call): Promise<HttpResponse> {
   const { key, headers, cause } = call
   if (headers.has('x-amz-copy-source-range'))
-    throw s3Error('InvalidArgument', 'Only UploadPartCopy takes a range.')
+    throw s3Error('InvalidArgument', 'Only UploadPartCopy accepts a range.')
   const [source, bucket, given] = [await sourceOf(call), await call.bucket(), objectAttributesOf(headers)]
   const replaced: Partial<ObjectAttributes> = {
     ...(replaces(call, 'x-amz-metadata-directive') && { headers: given.headers }),

@@ -140,8 +140,7 @@ function overridesOf({ query, isSigned }: S3Call): Record<string, string> {
     const value = query.get(`response-${name}`)
     if (!value) continue
     // Otherwise anybody could make a link that shows a public file as a web page.
-    if (!isSigned)
-      throw s3Error('InvalidRequest', `Only a request with a signature may set response-${name}.`)
+    if (!isSigned) throw s3Error('InvalidRequest', `Only a signed request may set response-${name}.`)
     overrides[name] = headerValueOf(Buffer.from(value).toString('latin1'))
   }
   return overrides
@@ -174,7 +173,7 @@ async function describeObject(call: S3Call, reader: BucketLogReader): Promise<Ht
   if (!names.every(name => OBJECT_ATTRIBUTES.includes(name)))
     throw s3Error(
       'InvalidArgument',
-      `x-amz-object-attributes must name some of ${OBJECT_ATTRIBUTES.join(', ')}.`,
+      `x-amz-object-attributes must list one or more of ${OBJECT_ATTRIBUTES.join(', ')}.`,
     )
   const { version, versionId } = await reader.read('headObject', objectAddressOf(call))
   const { etag, size, checksum, partCount } = version.content

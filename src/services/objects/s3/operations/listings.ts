@@ -116,7 +116,7 @@ async function listVersions(call: S3Call): Promise<HttpResponse> {
     call.query.get('key-marker'),
     call.query.get('version-id-marker') || undefined,
   ]
-  if (afterId && !after) throw s3Error('InvalidArgument', 'version-id-marker needs key-marker.')
+  if (afterId && !after) throw s3Error('InvalidArgument', 'version-id-marker requires key-marker.')
   const page = await (await call.bucket()).read('listVersions', { ...input, after, afterId }, call.signal)
   const last = lastItemOf(page)
   return xmlResponse('ListVersionsResult', {

@@ -84,7 +84,8 @@ async function create(call: S3Call): Promise<HttpResponse> {
 
 function plannedChecksumOf(headers: S3Call['headers']): MultipartUpload['checksum'] {
   const [name, asked] = [headers.get('x-amz-checksum-algorithm'), headers.get('x-amz-checksum-type')]
-  if (!name && asked) throw s3Error('InvalidRequest', 'x-amz-checksum-type needs x-amz-checksum-algorithm.')
+  if (!name && asked)
+    throw s3Error('InvalidRequest', 'x-amz-checksum-type requires x-amz-checksum-algorithm.')
   if (!name) return undefined
   const algorithm = algorithmOf(name)
   const type = asked ?? (algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE')
@@ -92,7 +93,7 @@ function plannedChecksumOf(headers: S3Call['headers']): MultipartUpload['checksu
     type === 'FULL_OBJECT' ? algorithm.startsWith('CRC') : type === 'COMPOSITE' && algorithm !== 'CRC64NVME'
   )
     return { algorithm, type: type as ObjectChecksum['type'] }
-  throw s3Error('InvalidRequest', `A checksum of parts with ${algorithm} cannot have the type ${type}.`)
+  throw s3Error('InvalidRequest', `A multipart checksum with ${algorithm} cannot have the type ${type}.`)
 }
 
 async function uploadPart(call: S3Call): Promise<HttpResponse> {
@@ -167,7 +168,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
     return bucket.write('completeUpload', completion).catch(error => {
       // A late retry has replaced a part since it was read, probably by the same bytes. SDKs repeat a 503.
       throw isS3Error(error, 'InvalidPart')
-        ? s3Error('ServiceUnavailable', 'A part has just changed.')
+        ? s3Error('ServiceUnavailable', 'A part was changed concurrently.')
         : error
     })
   })
@@ -190,7 +191,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
 function listedIn(request: XmlNode): Listed[] {
   const nodes = request.only('Part').children
   if (nodes.length === 0 || nodes.length > PARTS_MAX)
-    throw malformedXml(`An upload needs 1 to ${PARTS_MAX} parts.`)
+    throw malformedXml(`An upload must have 1 to ${PARTS_MAX} parts.`)
   let last = 0
   return nodes.map(node => {
     const partNumber = Number(
@@ -224,14 +225,14 @@ async function requireParts(
   }
   const small = parts.slice(0, -1).find(({ size }) => size < PART_BYTES_MIN)
   if (small)
-    throw s3Error('EntityTooSmall', 'Each part but the last needs at least 5 MiB.', {
+    throw s3Error('EntityTooSmall', 'Each part except the last must be at least 5 MiB.', {
       PartNumber: `${small.partNumber}`,
     })
   const size = parts.reduce((sum, part) => sum + part.size, 0)
   if (Number(call.headers.get('x-amz-mp-object-size') ?? size) !== size)
     throw s3Error(
       'InvalidRequest',
-      `The parts have ${size} bytes, but x-amz-mp-object-size has another number.`,
+      `The parts total ${size} bytes, which does not match x-amz-mp-object-size.`,
     )
   return parts
 }

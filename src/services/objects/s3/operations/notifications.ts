@@ -44,7 +44,7 @@ async function put(call: S3Call) {
   )
   const rules = root.children.map(ruleOf)
   if (rules.length > RULES_MAX || new Set(rules.map(({ id }) => id)).size < rules.length)
-    throw s3Error('InvalidArgument', `A bucket may have ${RULES_MAX} notifications, with different ids.`)
+    throw s3Error('InvalidArgument', `A bucket may have up to ${RULES_MAX} notifications, with unique ids.`)
   // Events show keys, sizes and ETags, as a listing does.
   if (rules.length > 0) await call.authorize('DESCRIBE', call.bucketName)
   for (const { topic } of rules) await requireTarget(call, topic)
@@ -65,9 +65,10 @@ function ruleOf(node: XmlNode, index: number): NotificationRule {
   const arn = node.only('Id', kind, 'Event', 'Filter').require(kind).text
   if (!arn.startsWith(ARN)) throw s3Error('InvalidArgument', `The ARN of a topic is ${ARN}TOPIC.`)
   const names = [...new Set(node.all('Event').map(({ text }) => text))]
-  if (names.length === 0) throw s3Error('InvalidArgument', 'A notification needs an Event.')
+  if (names.length === 0) throw s3Error('InvalidArgument', 'A notification requires an Event.')
   const unknown = names.find(name => !EVENT.test(name))
-  if (unknown !== undefined) throw s3Error('InvalidArgument', `Loggerhead has no event ${unknown}.`)
+  if (unknown !== undefined)
+    throw s3Error('InvalidArgument', `Loggerhead does not support the event ${unknown}.`)
   const filter: { prefix?: string; suffix?: string } = {}
   for (const rule of node.find('Filter')?.only('S3Key').find('S3Key')?.only('FilterRule').children ?? []) {
     const name = rule.require('Name').text.toLowerCase()
@@ -76,7 +77,7 @@ function ruleOf(node: XmlNode, index: number): NotificationRule {
     filter[name] = rule.require('Value').text
   }
   const id = node.find('Id')?.text || `notification-${index + 1}`
-  if (id.length > 255) throw s3Error('InvalidArgument', 'An Id may have 255 characters.')
+  if (id.length > 255) throw s3Error('InvalidArgument', 'An Id is limited to 255 characters.')
   return { id, kind, topic: arn.slice(ARN.length), events: names.map(name => name.slice(3)), ...filter }
 }
 
@@ -84,10 +85,13 @@ async function requireTarget({ host, principal }: S3Call, topic: string): Promis
   if (!host.topics.hasListenerFor(principal.host))
     throw s3Error(
       'AccessDenied',
-      "Kafka's listeners serve only their own machine: set notifications from there.",
+      'The Kafka listeners accept only local clients: configure notifications from the same machine.',
     )
   if (!host.auth.authorize(principal, onTopic(topic, AclOperation.WRITE)))
-    throw s3Error('AccessDenied', `the user ${principal.user} needs the right WRITE on the topic ${topic}`)
+    throw s3Error(
+      'AccessDenied',
+      `the user ${principal.user} needs the permission WRITE on the topic ${topic}`,
+    )
   const client = await host.topics.client(principal)
   const [found] = await client.refresh([topic]).finally(() => client.close())
   if (found?.errorCode !== 0 || found.isInternal)

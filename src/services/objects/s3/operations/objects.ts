@@ -89,7 +89,7 @@ async function deleteObjects(call: S3Call): Promise<HttpResponse> {
     ifMatch: object.find('ETag')?.text,
   }))
   if (objects.length === 0 || objects.length > DELETIONS_MAX || objects.some(({ Key }) => Key === ''))
-    throw malformedXml(`Delete needs 1 to ${DELETIONS_MAX} objects, each with a key.`)
+    throw malformedXml(`Delete requires 1 to ${DELETIONS_MAX} objects, each with a key.`)
   const results: XmlFields[] = []
   await forEachConcurrently(PARALLEL_DELETIONS, objects.entries(), async ([i, { ifMatch, ...names }]) => {
     try {

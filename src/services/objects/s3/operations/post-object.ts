@@ -31,7 +31,7 @@ export const formOperations: readonly S3Operation[] = [
 async function post(call: S3Call, { fields, filename, file }: UploadForm): Promise<HttpResponse> {
   const { host, bucketName, keys } = call
   const key = requireObjectKey((fields.get('key') ?? '').replace(/\$\{filename\}/g, () => filename))
-  if (key === '') throw s3Error('InvalidArgument', 'The form needs a field "key" before its file.')
+  if (key === '') throw s3Error('InvalidArgument', 'The form requires a "key" field before its file.')
   const signer = authenticateForm(fields, keys)
   const principal =
     signer === undefined

@@ -42,7 +42,7 @@ export async function* decodeChunks(body: AsyncIterable<Buffer>, chunking: Chunk
       }
       verifyChunk?.('PAYLOAD', hash!.digest('hex'), signature)
       if (size > 0 && (await reader.text('\r\n', 0)) === undefined)
-        throw s3Error('IncompleteBody', 'A chunk of the body is longer than its size says.')
+        throw s3Error('IncompleteBody', 'A chunk of the body is longer than its declared size.')
     }
     checkTrailer(await reader.rest(TRAILER_BYTES_MAX), chunking)
   } finally {

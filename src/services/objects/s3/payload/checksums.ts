@@ -68,7 +68,8 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): S3Payl
     let bytes = 0
     for await (const part of source) {
       bytes += part.length
-      if (bytes > (size ?? bytes)) throw s3Error('IncompleteBody', 'The body is longer than announced.')
+      if (bytes > (size ?? bytes))
+        throw s3Error('IncompleteBody', 'The body is longer than its declared length.')
       for (let position = 0; position < part.length; position += PIECE_BYTES_MAX) {
         const piece = part.subarray(position, position + PIECE_BYTES_MAX)
         for (const hasher of hashers.values()) hasher.update(piece)
@@ -108,7 +109,7 @@ export async function combineChecksums(
   if (type === 'FULL_OBJECT' && algorithm !== 'SHA1' && algorithm !== 'SHA256')
     return { algorithm, type, value: (await combineCrcs(algorithm, values, budget)).toString('base64') }
   if (type === 'FULL_OBJECT' || algorithm === 'CRC64NVME')
-    throw s3Error('InvalidRequest', `A checksum of parts with ${algorithm} cannot have the type ${type}.`)
+    throw s3Error('InvalidRequest', `A multipart checksum with ${algorithm} cannot have the type ${type}.`)
   const hasher = hasherOf(algorithm)
   const all = Buffer.alloc(values.length * CHECKSUMS[algorithm].bytes)
   let position = 0

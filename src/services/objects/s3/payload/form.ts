@@ -75,10 +75,10 @@ export async function withForm<Result>(
   try {
     for (;;) {
       const { done, value: bytes } = await progress.next()
-      if (hasBadName) throw s3Error('MalformedPOSTRequest', 'Each field of a form needs a name of its own.')
+      if (hasBadName) throw s3Error('MalformedPOSTRequest', 'Each field of a form must have a unique name.')
       if (filename !== undefined) return await use({ fields, filename, file: file() })
       if (done && !delimiters.isClosed) throw s3Error('IncompleteBody')
-      if (done) throw s3Error('InvalidArgument', 'The form needs a field with the name "file".')
+      if (done) throw s3Error('InvalidArgument', 'The form requires a field named "file".')
       if (bytes >= FIELDS_BYTES_MAX) throw s3Error('MaxPostPreDataLengthExceededError')
     }
   } finally {

@@ -78,7 +78,10 @@ function checked(
   if (md5) hashes.push('MD5')
   const name = headers.get('x-amz-trailer')?.toLowerCase()
   if ((name !== undefined) !== content.endsWith('-TRAILER'))
-    throw s3Error('InvalidRequest', 'x-amz-trailer and a payload that ends in -TRAILER need each other.')
+    throw s3Error(
+      'InvalidRequest',
+      'x-amz-trailer and a payload that ends in -TRAILER must be used together.',
+    )
   let { algorithm = options.algorithm, value } = options.ignoresChecksum ? {} : claimedChecksum(headers, name)
   const trailer = name === undefined ? undefined : { name, take: (sent: string) => (value = sent) }
   const verifyChunk = chunked?.[1] ? signed?.verifyChunk : undefined
@@ -115,7 +118,7 @@ function claimedChecksum(
   const value = headers.get(name)
   if (value === undefined) return { algorithm }
   if (isBase64(value, CHECKSUMS[algorithm].bytes)) return { algorithm, value }
-  throw s3Error('InvalidRequest', `The value of ${name} is not a ${algorithm} in base64.`)
+  throw s3Error('InvalidRequest', `The value of ${name} is not a base64-encoded ${algorithm}.`)
 }
 
 function sizeOf(headers: Headers, name: string): number | undefined {
