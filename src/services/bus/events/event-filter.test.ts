@@ -55,7 +55,7 @@ test.each([
   ['[{"exact":{}}]', 'at least one attribute'],
   ['[{"exact":{"Type":"a"}}]', 'only a-z'],
   ['[{"exact":{"type":"a","constructor":"b"}}]', 'cannot name constructor'],
-  [`[${'{"not":'.repeat(5_000)}1${'}'.repeat(5_000)}]`, 'at most 128 values'],
+  [`[${'{"not":'.repeat(5_000)}1${'}'.repeat(5_000)}]`, 'limited to 128 values'],
   [`[{"cel":"${'1'.repeat(5_000)}"}]`, 'at most 4096 characters'],
   ['[{"type":"a"}]', 'exactly one of exact, prefix'],
   ['{"exact":{"type":"a"}}', 'use a list of conditions'],

@@ -553,7 +553,7 @@ test('logs each event that it gives up', () => {
       expect(lines.filter(line => line.includes('given-up'))).toEqual(
         ['orders-0@0', 'orders-0@1, orders-0@2'].map(
           places =>
-            `warn push-events-given-up: the subscription billing gives up ${places}, without dead letters`,
+            `warn push-events-given-up: the subscription billing gave up on ${places}, without dead letters`,
         ),
       )
     },

@@ -167,7 +167,7 @@ test('blocks that were rolled back in the middle of a sweep stay hidden until th
 test('a volume has at most 100 snapshots, and a read finds its version among them', async () => {
   const pair = await Pair.create(7 * BLOCK)
   for (let count = 1; count <= 100; count++) await pair.fill(0, Infinity, count).then(() => pair.snapshot())
-  await expect(pair.snapshot()).rejects.toThrow('at most 100 snapshots')
+  await expect(pair.snapshot()).rejects.toThrow('limited to 100 snapshots')
   for (const at of [0, 50, 99, Infinity]) await pair.check(0, Infinity, at)
 })
 
