@@ -54,7 +54,7 @@ test.each([
   ['[{"cel":"true","exact":{"a":"b"}}]', 'exactly one'],
   ['[{"exact":{}}]', 'at least one attribute'],
   ['[{"exact":{"Type":"a"}}]', 'only a-z'],
-  ['[{"exact":{"type":"a","constructor":"b"}}]', 'cannot name constructor'],
+  ['[{"exact":{"type":"a","constructor":"b"}}]', 'cannot refer to constructor'],
   [`[${'{"not":'.repeat(5_000)}1${'}'.repeat(5_000)}]`, 'limited to 128 values'],
   [`[{"cel":"${'1'.repeat(5_000)}"}]`, 'at most 4096 characters'],
   ['[{"type":"a"}]', 'exactly one of exact, prefix'],

@@ -109,7 +109,7 @@ test('refuses a bad subscription with the name of the field, and one too many', 
       const broker = cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.events.push.subscriptions.max')).toBe(1)
       await bus.console.createTopic('wide', 99)
-      expect(await refusalOf({ topics: ['orders', 'wide'] })).toMatch(/^409 .* may read 100 partitions/)
+      expect(await refusalOf({ topics: ['orders', 'wide'] })).toMatch(/^409 .* limited to 100 partitions/)
     },
     { settings: { 'loggerhead.events.push.subscriptions.max': 1 } },
   ))

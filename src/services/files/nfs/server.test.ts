@@ -347,7 +347,9 @@ test('the log says why a client cannot mount, and which address the broker sees'
     { logger },
   )
   expect(lines).toEqual([
-    expect.stringMatching(/10.0.0.7 of NFS cannot mount "\/foreign": the client is not in the address list/),
+    expect.stringMatching(
+      /NFS client 10.0.0.7 cannot mount "\/foreign": the client is not in the address list/,
+    ),
     expect.stringMatching(/"\/typo": there is no such file system/),
     expect.stringMatching(/requested version 4/),
   ])
