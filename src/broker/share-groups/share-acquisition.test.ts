@@ -40,6 +40,14 @@ test('a waiting fetch gets a record that is released, whose lock expires, or tha
     expect(await after(async () => {})).toBe('0#2')
   }))
 
+test('a fetch for no bytes acquires nothing, but one for a single byte gets a whole batch', () =>
+  QueueFixture.play({}, async fixture => {
+    const worker = await fixture.worker('a')
+    await fixture.produce(1)
+    expect(await worker.fetch(1, 100, { maxBytes: 0 })).toBe('')
+    expect(await worker.fetch(1, 100, { maxBytes: 1 })).toBe('0')
+  }))
+
 test('a closed connection releases its records at once, and its waiting fetch acquires nothing', () =>
   QueueFixture.play({}, async fixture => {
     const [a, b] = [await fixture.worker('a'), await fixture.worker('b')]

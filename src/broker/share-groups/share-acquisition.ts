@@ -75,7 +75,8 @@ export class ShareAcquisition {
     this.#session = session
     this.#context = context
     this.#arrivedAt = clock.mono()
-    this.#recordsLeft = request.maxRecords
+    // Any other `maxBytes` gets at least one batch. For 0, Kafka returns nothing, unlike in a Fetch.
+    this.#recordsLeft = request.maxBytes > 0 ? request.maxRecords : 0
     this.#bytesLeft = Math.min(
       request.maxBytes,
       config.value('fetch.max.bytes'),
@@ -87,7 +88,8 @@ export class ShareAcquisition {
     const { clock, foregroundWork } = this.#context.broker
     const { resources } = memoryOf(this.#context)
     const { partitions } = this.#session
-    const { maxWaitMs, minBytes, maxRecords } = this.#request
+    const { maxWaitMs, minBytes } = this.#request
+    const maxRecords = this.#recordsLeft
     const waitMsMax = minBytes > 0 && maxRecords > 0 ? maxWaitMs : 0
     try {
       for (;;) {
