@@ -358,7 +358,7 @@ test('a node that stops says so if that takes a majority away, and only then', (
     }
     expect(await stop(3)).toBe('')
     expect(await stop(2)).toMatch(
-      /^warn .* away from the metadata and from 2 partitions \((t-0, one-0|one-0, t-0)\)\./,
+      /^warn .* leaves the metadata and 2 partitions \((t-0, one-0|one-0, t-0)\) without a majority\./,
     )
   }))
 
