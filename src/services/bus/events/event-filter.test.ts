@@ -56,7 +56,7 @@ test.each([
   ['[{"exact":{"Type":"a"}}]', 'only a-z'],
   ['[{"exact":{"type":"a","constructor":"b"}}]', 'cannot refer to constructor'],
   [`[${'{"not":'.repeat(5_000)}1${'}'.repeat(5_000)}]`, 'limited to 128 values'],
-  [`[{"cel":"${'1'.repeat(5_000)}"}]`, 'at most 4096 characters'],
+  [`[{"cel":"${'1'.repeat(5_000)}"}]`, 'limited to 4096 characters'],
   ['[{"type":"a"}]', 'exactly one of exact, prefix'],
   ['{"exact":{"type":"a"}}', 'use a list of conditions'],
 ])('the schema refuses a malformed filter (%#)', (json, message) => {
