@@ -48,7 +48,7 @@ function s3Page(): string {
     const query = subresources.length > 0 ? `?${subresources.join('&')}` : ''
     return `| ${name} | \`${method} ${paths[target]}${query}\`${header ? ` with \`${header}\`` : ''} | ${needed} |\n`
   })
-  const head = '| Operation | Request | Right |\n'
+  const head = '| Operation | Request | Permission |\n'
   const page = readFileSync(new URL('../docs/reference/s3.md', import.meta.url), 'utf8')
   return page.replace(
     /^\| Operation \| Request .*\n(?:\|.*\n)*/m,
