@@ -156,7 +156,7 @@ provides the default.
 
 ${topicTable(Object.keys(topicSettings))}
 
-These make the broker [validate records against the schema registry](schemas.md#the-check-of-records):
+These make the broker [validate records against the schema registry](schemas.md#record-validation):
 
 ${topicTable(Object.keys(schemaSettings))}
 

@@ -1,6 +1,6 @@
 /**
  * Serves the API of Confluent's REST Proxy: v2, and of v3 the cluster, its topics and produce.
- * docs/reference/rest-proxy.md lists the routes, and the differences.
+ * docs/reference/rest-proxy.md lists the guarantees and the differences.
  */
 import { HttpError, type HttpHandler, pathOf } from '../../../base/http/http.ts'
 import { apiError } from '../../api/failure.ts'
