@@ -109,7 +109,7 @@ function listLines({ certificates }: Report): string[] {
   const problems = certificates.flatMap(({ source, problem, retryAt, leftOut = {} }) =>
     [
       ...(problem ? [problem] : []),
-      ...Object.entries(leftOut).map(([name, reason]) => `skipped ${name}: ${reason}`),
+      ...Object.entries(leftOut).map(([name, reason]) => `${name} is not included: ${reason}`),
       ...(retryAt ? [`the next attempt is at ${timeText(retryAt)}`] : []),
     ].map(alert => [`${source}:`, { alert }] as const),
   )

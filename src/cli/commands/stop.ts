@@ -63,7 +63,7 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
   const result = { data: folder, wasRunning, pid: user?.holder?.pid ?? null }
   await printResult({ terminal, options }, result, () => [
     wasRunning
-      ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker id'} of ${folder}`
+      ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker'} of ${folder}`
       : `no broker is running on ${folder}`,
   ])
   if (user?.record?.isSupervised)
