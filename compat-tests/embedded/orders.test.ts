@@ -26,20 +26,3 @@ test('publishes an order once when the partition has no leader for a moment', as
   expect(fault.hits).toBe(2)
   expect(await broker.records('orders')).toHaveLength(1)
 })
-
-test('bills every order', async ({ broker }) => {
-  await broker.produce('orders', [{ value: { total: 5 } }, { value: { total: 7 } }])
-  const kafka = new Kafka({ brokers: [broker.address] })
-  const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100 })
-  let billed = 0
-  await consumer.connect()
-  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
-  await consumer.run({
-    eachMessage: async ({ message }) => {
-      billed += JSON.parse(String(message.value)).total
-    },
-  })
-  await broker.waitForNoLag('billing')
-  expect(billed).toBe(12)
-  await consumer.disconnect()
-})

@@ -124,6 +124,17 @@ test.each(played)('%s', async command => {
   else await stop(child)
 })
 
+test("the README's program for kafkajs writes its record", async () => {
+  const [, program] = /^```js\n(.*?)^```/ms.exec(readFileSync(join(root, 'README.md'), 'utf8'))!
+  const { child, ready } = await start('loggerhead start --port 0')
+  const file = join(project, 'hello.mjs')
+  writeFileSync(file, program!.replace(':9092', `:${ready.listeners[0]!.port}`))
+  // The README runs it in the clone, where it finds kafkajs.
+  const typed = `(cd '${root}' && node --input-type=module < '${file}') && loggerhead consume greetings --exit`
+  expect(await run(typed, ready)).toEqual({ code: 0, output: expect.stringContaining('hello from kafkajs') })
+  await stop(child)
+})
+
 // This test runs only on Linux. On some other systems, such as macOS, 127.0.0.2 is not a loopback address by
 // default.
 test.runIf(process.platform === 'linux')(
