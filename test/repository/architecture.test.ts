@@ -15,7 +15,7 @@ import { linesMatching, listFiles, root, SourceFile } from '../support/harness/s
 
 const files = listFiles()
 const sources = files
-  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|ui)\/.*\.ts$/.test(path))
+  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|site|ui)\/.*\.ts$/.test(path))
   .map(path => new SourceFile(path))
 const product = sources.filter(file => file.path.startsWith('src/') && !file.isTest)
 

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { listFiles, root, SourceFile } from '../support/harness/source-files.ts'
 
 const sources = listFiles()
-  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|ui)\/.*\.ts$/.test(path))
+  .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|site|ui)\/.*\.ts$/.test(path))
   .map(path => new SourceFile(path))
 const product = sources.filter(file => file.path.startsWith('src/') && !file.isTest)
 

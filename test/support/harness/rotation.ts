@@ -85,6 +85,7 @@ const SLOW_FILES = [
   'test/simulation/full-exports.test.ts',
   'src/apply/startup-apply.test.ts',
   'test/browser/demo.test.ts',
+  'test/browser/site.test.ts',
 ]
 
 /**

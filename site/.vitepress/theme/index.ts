@@ -1,0 +1,10 @@
+/** VitePress's default theme, with the console's colours and with diagrams. */
+import type { Theme } from 'vitepress'
+import DefaultTheme from 'vitepress/theme'
+import { MermaidDiagram } from './mermaid-diagram.ts'
+import './style.css'
+
+export default {
+  extends: DefaultTheme,
+  enhanceApp: ({ app }) => void app.component('MermaidDiagram', MermaidDiagram),
+} satisfies Theme
