@@ -1,8 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join, posix } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { generatedPages } from '../../scripts/docs.ts'
 import { guides } from '../support/harness/guides.ts'
+import { findDeadLinks } from '../support/harness/markdown-links.ts'
 import { listFiles, root } from '../support/harness/source-files.ts'
 
 const pages = generatedPages()
@@ -16,15 +17,19 @@ test('the page of APIs lists all APIs for clients', () => {
   expect(pages.get('docs/reference/apis.md')!.match(/^\| \d+ \|/gm)).toHaveLength(79)
 })
 
-test('the README names only settings and files that exist', () => {
-  const readme = read('README.md')
-  const links = [...readme.matchAll(/\]\((?!https?:)([^)#]+)[^)]*\)/g)].map(([, path]) => path!)
-  for (const path of links) expect(() => read(path), path).not.toThrow()
+test('the introductory pages name only settings that exist', () => {
+  const text = [
+    'README',
+    'docs/concepts',
+    'docs/faq',
+    'docs/troubleshooting',
+    'docs/reference/kafka-differences',
+  ]
+    .map(name => read(`${name}.md`))
+    .join('')
   const known = pages.get('docs/reference/configuration.md')!
-  const settings = [...readme.matchAll(/`((?:log|loggerhead|auto|num|advertised)\.[a-z.]+)`/g)].map(
-    ([, name]) => name!,
-  )
-  for (const name of settings) expect(known).toContain(`\`${name}\``)
+  const settings = text.match(/(?<=`)(?:log|loggerhead|num|advertised)\.[a-z.]*[a-z](?=[`=])/g)!
+  expect(settings.filter(name => !known.includes(`\`${name}\``))).toEqual([])
 })
 
 test('every page is listed in the index of its folder, or else in docs/README.md', () => {
@@ -88,17 +93,8 @@ test("no page and no message sends the reader to Kafka's tools, which need a JVM
 })
 
 test('links between pages lead somewhere', () => {
-  const findings = listFiles()
-    .filter(path => path.endsWith('.md') && !path.includes('/testdata/'))
-    .flatMap(path =>
-      [...read(path).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].flatMap(([, link]) => {
-        const [file, anchor] = link!.split('#')
-        const target = file === '' ? path : join(dirname(path), file!)
-        if (!existsSync(join(root, target))) return [`${path}: ${link}`]
-        return anchor === undefined || anchorsOf(read(target)).has(anchor) ? [] : [`${path}: ${link}`]
-      }),
-    )
-  expect(findings).toEqual([])
+  const pages = listFiles().filter(path => path.endsWith('.md') && !path.includes('/testdata/'))
+  expect(findDeadLinks(root, pages)).toEqual([])
 })
 
 test.each([
@@ -145,16 +141,3 @@ test.each([
   const page = read('docs/reference/embedding.md')
   expect(members.filter(member => !new RegExp(`\\b${member}\\b`).test(page))).toEqual([])
 })
-
-/** Returns the anchors that GitHub makes from the headings of a page. */
-function anchorsOf(page: string): Set<string> {
-  const headings = [...page.matchAll(/^#+ (.*)$/gm)].map(([, heading]) => heading!)
-  return new Set(
-    headings.map(heading =>
-      heading
-        .toLowerCase()
-        .replace(/[^\w\- ]/g, '')
-        .replaceAll(' ', '-'),
-    ),
-  )
-}

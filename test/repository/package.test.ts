@@ -7,6 +7,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { once } from 'node:events'
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -30,6 +31,7 @@ import { RawClient } from '../support/clients/raw-client.ts'
 import { certificatePath } from '../support/fixtures/certificates.ts'
 import { createTopic, fetchAll, produce } from '../support/fixtures/live-broker.ts'
 import { docstringExamples } from '../support/harness/docstring-examples.ts'
+import { findDeadLinks } from '../support/harness/markdown-links.ts'
 import { listFiles, SourceFile } from '../support/harness/source-files.ts'
 
 const root = join(import.meta.dirname, '..', '..')
@@ -66,17 +68,21 @@ afterAll(() => {
 
 test('contains only the program and its documentation', () => {
   expect(readdirSync(join(installed, 'node_modules', 'loggerhead')).sort()).toEqual([
+    'ARCHITECTURE.md',
     'CHANGELOG.md',
+    'CONTRIBUTING.md',
     'LICENSE',
     'README.md',
+    'SECURITY.md',
     'bin',
     'dist',
     'docs',
+    'examples',
     'package.json',
     'systemd',
   ])
-  const docs = readdirSync(join(installed, 'node_modules', 'loggerhead', 'docs'))
-  expect(docs.sort()).toEqual(['README.md', 'guides', 'reference'])
+  const shipped = globSync('examples/**', { cwd: join(installed, 'node_modules', 'loggerhead') })
+  expect(shipped.filter(path => /node_modules|package-lock/.test(path))).toEqual([])
   const files = readdirSync(join(installed, 'node_modules', 'loggerhead', 'dist'), {
     recursive: true,
   }) as string[]
@@ -86,6 +92,13 @@ test('contains only the program and its documentation', () => {
   expect(readdirSync(join(installed, 'node_modules/loggerhead/docs/reference'))).toContain(
     'apply.schema.json',
   )
+})
+
+test('has the target of every link in its pages', () => {
+  const cwd = join(installed, 'node_modules', 'loggerhead')
+  const pages = globSync('**/*.md', { cwd })
+  expect(pages).toContain(join('docs', 'troubleshooting.md'))
+  expect(findDeadLinks(cwd, pages)).toEqual([])
 })
 
 test('has a bill of materials and the licences for all code that it has copied from other packages', () => {
