@@ -79,77 +79,40 @@ test('every limit with a metric is reached by a test', () => {
 
 test('fixed limits have the values of the source', () => {
   const places: Record<string, [path: string, text: string]> = {
-    'time until a client must have logged in': [
-      'src/broker/connections/broker-authenticator.ts',
-      'LOGIN_MS = 10_000',
-    ],
-    'time for a request to arrive': ['src/broker/connections/connection-limits.ts', 'receiveMs: 30_000'],
-    'time in which a client reads none of its responses': [
+    'time to authenticate': ['src/broker/connections/broker-authenticator.ts', 'LOGIN_MS = 10_000'],
+    'time to receive a request': ['src/broker/connections/connection-limits.ts', 'receiveMs: 30_000'],
+    'time without reading pending responses': [
       'src/broker/connections/connection-limits.ts',
       'stalledMs: 30_000',
     ],
-    'memory for the requests of one connection': [
+    'request memory per connection': [
       'src/broker/connections/connection-limits.ts',
       'requestBytesMax: 2 * frameBytesMax',
     ],
-    'waiting requests of one connection': [
-      'src/broker/connections/connection-limits.ts',
-      'requestsMax: 1_000',
-    ],
-    'responses that one client has not read': [
+    'queued requests per connection': ['src/broker/connections/connection-limits.ts', 'requestsMax: 1_000'],
+    'unread responses per connection': [
       'src/broker/connections/connection-limits.ts',
       'responseBytesMax: 8 << 20',
     ],
-    'memory for the arrays of a request': ['src/protocol/reader.ts', 'heapRatio: 8'],
-    'time that one request blocks the event loop': [
+    "memory for a request's arrays": ['src/protocol/reader.ts', 'heapRatio: 8'],
+    'unknown tagged fields per structure': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
+    'time that a request blocks the event loop': [
       'src/broker/connections/connection-limits.ts',
       'BLOCK_MS = 200',
     ],
-    'transactions of the key-value store that were begun over HTTP': [
-      'src/kv/node/kv-limits.ts',
-      'transactions: 1_000',
+    'connections queued at a limit, or per full HTTP/1.1 port': [
+      'src/base/connection-queue.ts',
+      'QUEUED_CONNECTIONS_MAX = 4_096',
     ],
-    'unanswered writes to the key-value store, with 2 KiB for each operation': [
-      'src/kv/node/kv-limits.ts',
-      'requestMemory: 64 << 20',
-    ],
-    'calls and streams of one connection to the key-value store': [
-      'src/services/etcd/etcd.ts',
-      'CONNECTION_CALLS_MAX = 5_000',
-    ],
-    'changes that wait for all watches': ['src/kv/node/kv-limits.ts', 'watchMemory: 32 << 20'],
-    'levels to which a schema or a payload is nested': [
-      'src/services/registry/state/errors.ts',
-      'depthMax: 200',
-    ],
-    'schemas to which one refers, directly or not': [
-      'src/services/registry/state/errors.ts',
-      'referencesMax: 1_000',
-    ],
-    'contexts of the schema registry': ['src/services/registry/state/errors.ts', 'contextsMax: 1_000'],
-    'length of a topic name': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
-    'key of an S3 object': ['src/services/objects/s3/request.ts', 'KEY_BYTES_MAX = 1_024'],
-    'depth of the XML in a request to S3': ['src/services/objects/s3/xml.ts', 'DEPTH_MAX = 16'],
-    'rules for CORS of a bucket': ['src/services/objects/s3/cors.ts', 'RULES_MAX = 100'],
-    'policy of a bucket': ['src/services/objects/s3/policy.ts', 'POLICY_BYTES_MAX = 20 << 10'],
-    'fields of a form for S3, before its file': [
-      'src/services/objects/s3/payload/form.ts',
-      'FIELDS_BYTES_MAX = 20 << 10',
-    ],
-    'life of a presigned URL with signature version 4': [
-      'src/services/objects/s3/auth/authenticate.ts',
-      'EXPIRES_SECONDS_MAX = 7 * 86_400',
-    ],
-    'searches of the console that read at a time': [
-      'src/services/console/records/topic-scanner.ts',
-      'READERS_MAX = 2',
-    ],
-    'length of the value of a setting': ['src/settings/config-alterations.ts', 'VALUE_LENGTH_MAX = 32_767'],
-    'characters in all settings of one topic or other resource': [
+    'clients tracked per quota type': ['src/broker/quotas/quota-accounts.ts', 'TRACKED_CLIENTS_MAX = 10_000'],
+    'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
+    'topic name length': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
+    "length of a setting's value": ['src/settings/config-alterations.ts', 'VALUE_LENGTH_MAX = 32_767'],
+    'characters in all settings of one resource': [
       'src/cluster/controller/limits.ts',
       'CONFIGS_LENGTH_MAX = 256 << 10',
     ],
-    'memory for all settings, at two bytes for each character': [
+    'memory for all settings, at two bytes per character': [
       'src/cluster/controller/limits.ts',
       'CONFIGS_BYTES = 32 << 20',
     ],
@@ -157,30 +120,24 @@ test('fixed limits have the values of the source', () => {
       'src/cluster/controller/limits.ts',
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
-    'offsets of one group in the console': [
-      'src/broker/introspection/group-lists.ts',
-      'POSITIONS_MAX = 10_000',
+    'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    "characters in a quota's entity names": [
+      'src/cluster/controller/client-quota-alteration.ts',
+      'NAMES_LENGTH_MAX = 1_000',
     ],
-    'partitions in one reset of offsets in the console': [
-      'src/services/console/admin/resets.ts',
-      'PARTITIONS_MAX = 2_000',
+    'number of ACLs': ['src/cluster/controller/acl-alteration.ts', 'ACLS_MAX = 10_000'],
+    'size of one ACL': ['src/cluster/controller/acl-alteration.ts', 'ACL_BYTES_MAX = 2_000'],
+    'total size of ACLs': ['src/cluster/controller/acl-alteration.ts', 'ALL_BYTES_MAX = 2_000_000'],
+    'filters per DeleteAcls request': ['src/cluster/controller/acl-alteration.ts', 'FILTERS_MAX = 1_000'],
+    'unauthenticated connections to the controller listener': [
+      'src/cluster/links/pre-auth-limiter.ts',
+      'STRANGERS_MAX = 200',
     ],
-    'faults from the console on one broker': ['src/broker/introspection/faults.ts', 'FAULTS_MAX = 20'],
-    'elections that a broker remembers for the console': [
-      'src/cluster/replica/election-history.ts',
-      'ELECTIONS_MAX = 1_000',
-    ],
-    "answer of one broker to another one's console": [
-      'src/broker/introspection/introspection.ts',
-      'ANSWER_BYTES_MAX = 1 << 20',
-    ],
-    'rebalances that a broker remembers for the console': [
-      'src/coordinator/groups/rebalances/history.ts',
-      'BYTES_MAX = 32 << 20',
-    ],
-    'details of one such rebalance': ['src/coordinator/groups/rebalances/flows.ts', 'PARTITIONS_MAX = 5_000'],
-    'length of a key in the key-value store': ['src/kv/mvcc/range.ts', 'KEY_BYTES_MAX = 32_000'],
-    'keys that the conditions of a transaction compare': [
+    'key store or trust store size': ['src/certificates/listener-tls.ts', 'STORE_BYTES_MAX = 4 << 20'],
+    'names in an ACME certificate': ['src/settings/security/certificate-settings.ts', 'ACME_NAMES_MAX = 25'],
+    'connections to the ACME challenge port': ['src/server/challenge-port.ts', 'connectionsMax: 50'],
+    'key length': ['src/kv/mvcc/range.ts', 'KEY_BYTES_MAX = 32_000'],
+    "keys compared by a transaction's conditions": [
       'src/kv/mvcc/transaction-plan.ts',
       'comparedKeys: 1_000_000',
     ],
@@ -189,164 +146,140 @@ test('fixed limits have the values of the source', () => {
       'copiedBytes: 64 << 20',
     ],
     'depth of nested transactions': ['src/kv/mvcc/check.ts', 'DEPTH_MAX = 128'],
-    'key and value that the console opens': ['src/services/console/keys/texts.ts', 'KEY_BYTES_SHOWN = 1_024'],
-    'changes of keys that the console sends to a tab': [
-      'src/services/console/keys/feed.ts',
-      'CHANGES_MAX = 25',
-    ],
-    'watchers of one broker that the console lists': [
-      'src/broker/introspection/watchers.ts',
-      'GROUPED_MAX = 5_000',
-    ],
-    'keys and values in a list of `/kv/v1/keys`': ['src/kv/server/items.ts', 'PAGE_BYTES = 4 << 20'],
-    'participants of one lock or election of the services Lock and Election': [
-      'src/kv/server/lock-waiters.ts',
-      'LIST_BYTES_MAX = 16 << 20',
-    ],
-    'memory for large responses of the key-value store with HTTP/1.1': [
-      'src/base/node/http/http1-server.ts',
-      'partsBytes: 64 << 20',
-    ],
-    'bodies of all HTTP/1.1 requests to the key-value store that are under way': [
-      'src/base/node/http/http1-server.ts',
-      'bodiesBytesMax: 64 << 20',
-    ],
-    'whole HTTP/1.1 responses of one port that are not read yet': [
-      'src/base/node/http/http1-server.ts',
-      'unreadBytesMax: 256 << 20',
-    ],
-    'padding of a request with HTTP/1.1: empty lines before it, and what frames a chunk beyond 256 bytes': [
-      'src/base/node/http/padding-limit.ts',
-      'PADDING_BYTES_MAX = 112 << 10',
-    ],
-    'size of a request to the key-value store without a login, if it demands one': [
-      'src/base/rpc.ts',
-      'SMALL_MESSAGE_BYTES = 16 << 10',
-    ],
-    'fields of a request to the key-value store, with packed numbers; and those of all its nested transactions':
-      ['src/protocol/protobuf/protobuf-reader.ts', 'FIELDS_MAX = 100_000'],
-    'calls of `RangeStream` with more than 128 KiB that are sent at a time': [
-      'src/services/etcd/grpc/kv-service.ts',
-      'LARGE_STREAMS_MAX = 64',
-    ],
-    'repeated reads of a transaction: ranges that overlap three others, except the largest': [
+    'repeated reads in a transaction (ranges that overlap three others, except the largest)': [
       'src/kv/machine/repeated-reads.ts',
       'REPEATED_BYTES_MAX = 64 << 20',
     ],
-    'snapshots of the key-value store that are sent at a time': [
-      'src/services/etcd/grpc/snapshot-service.ts',
-      'SNAPSHOTS_MAX = 4',
+    'fields per request, including packed numbers and nested transactions': [
+      'src/protocol/protobuf/protobuf-reader.ts',
+      'FIELDS_MAX = 100_000',
     ],
-    'filters of one watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
-    'records of all produce requests to the REST Proxy that are under way': [
-      'src/services/bus/proxy/produce-memory.ts',
-      'BYTES_MAX = 256 << 20',
+    'unauthenticated request size, if authentication is required': [
+      'src/base/rpc.ts',
+      'SMALL_MESSAGE_BYTES = 16 << 10',
     ],
-    'listings of buckets, directories and extents on one broker at a time': [
-      'src/blob-log/node/blob-log-host.ts',
-      'LISTINGS_MAX = 4',
+    'pending writes, counting 2 KiB per operation': ['src/kv/node/kv-limits.ts', 'requestMemory: 64 << 20'],
+    'calls and streams per connection': ['src/services/etcd/etcd.ts', 'CONNECTION_CALLS_MAX = 5_000'],
+    "time until a gRPC client's first call": ['src/base/grpc/grpc-server.ts', 'FIRST_CALL_MS = 60_000'],
+    'concurrent `RangeStream` responses above 128 KiB': [
+      'src/services/etcd/grpc/kv-service.ts',
+      'LARGE_STREAMS_MAX = 64',
     ],
-    'reads from the logs of buckets, volumes and file systems on one broker at a time': [
-      'src/blob-log/node/blob-log-host.ts',
-      'READS_MAX = 64',
+    'concurrent snapshot downloads': ['src/services/etcd/grpc/snapshot-service.ts', 'SNAPSHOTS_MAX = 4'],
+    'participants per lock or election in the Lock and Election services': [
+      'src/kv/server/lock-waiters.ts',
+      'LIST_BYTES_MAX = 16 << 20',
     ],
-    'requests of NBD, or of NFS, that are under way on one broker': [
-      'src/services/exports/request-window.ts',
-      'PORT_REQUESTS_MAX = 2_048',
-    ],
-    'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
-    'keys of all watches on one broker': ['src/kv/server/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
-    'body of an HTTP request for a stream, such as `/v3/watch`': [
-      'src/services/etcd/http/gateway.ts',
-      'STREAM_BODY_BYTES_MAX = 128 << 10',
-    ],
-    'writes of all open HTTP transactions, and the keys that they have read': [
-      'src/services/etcd/http/http-transactions.ts',
-      'ALL_BYTES_MAX = 64 << 20',
-    ],
-    'commits of HTTP transactions whose answers are kept': [
-      'src/services/etcd/http/http-transactions.ts',
-      'ANSWERS_MAX = 10_000',
-    ],
-    'connections with HTTP/1.1 to the key-value store, or to another service': [
-      'src/base/http/http.ts',
-      'HTTP1_CONNECTIONS_MAX = 1_000',
-    ],
-    'connections that wait for a limit, and for each full HTTP/1.1 port': [
-      'src/base/connection-queue.ts',
-      'QUEUED_CONNECTIONS_MAX = 4_096',
-    ],
-    'time until a client of the key-value store with gRPC has made its first call': [
-      'src/base/grpc/grpc-server.ts',
-      'FIRST_CALL_MS = 60_000',
-    ],
-    'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
-    'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
-    'characters in the names of one client quota': [
-      'src/cluster/controller/client-quota-alteration.ts',
-      'NAMES_LENGTH_MAX = 1_000',
-    ],
-    'granted roles and permissions of the key-value store, with 256 bytes more for each': [
+    'granted roles and permissions, plus 256 bytes each': [
       'src/kv/access/access-command.ts',
       'GRANTS_BYTES_MAX = 16 << 20',
     ],
-    'names in the certificate from ACME': [
-      'src/settings/security/certificate-settings.ts',
-      'ACME_NAMES_MAX = 25',
+    'filters per watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
+    'watched keys per broker': ['src/kv/server/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
+    'buffered changes per watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
+    'buffered changes of all watches, each counted once': [
+      'src/kv/node/kv-limits.ts',
+      'watchMemory: 32 << 20',
     ],
-    'connections to the controller listener that have not proved the secret': [
-      'src/cluster/links/pre-auth-limiter.ts',
-      'STRANGERS_MAX = 200',
+    'open HTTP transactions': ['src/kv/node/kv-limits.ts', 'transactions: 1_000'],
+    'writes and read keys of all open HTTP transactions': [
+      'src/services/etcd/http/http-transactions.ts',
+      'ALL_BYTES_MAX = 64 << 20',
     ],
-    'size of a key store or trust store': ['src/certificates/listener-tls.ts', 'STORE_BYTES_MAX = 4 << 20'],
-    'connections to the port for challenges': ['src/server/challenge-port.ts', 'connectionsMax: 50'],
-    'name of a volume, a snapshot or a file system': [
-      'src/services/exports/names.ts',
-      'NAME_LENGTH_MAX = 63',
+    'remembered commit results of HTTP transactions': [
+      'src/services/etcd/http/http-transactions.ts',
+      'ANSWERS_MAX = 10_000',
     ],
-    'ranges in the address list of a volume or a file system': [
-      'src/services/exports/rules.ts',
-      'RULES_MAX = 64',
+    'size of a `/kv/v1/keys` listing': ['src/kv/server/items.ts', 'PAGE_BYTES = 4 << 20'],
+    'body of a streaming HTTP request, such as `/v3/watch`': [
+      'src/services/etcd/http/gateway.ts',
+      'STREAM_BODY_BYTES_MAX = 128 << 10',
     ],
-    'time in which a majority must store a change of a bucket': [
-      'src/blob-log/command-runner.ts',
-      'TIMEOUT_MS = 10_000',
+    'connections with HTTP/1.1 per service': ['src/base/http/http.ts', 'HTTP1_CONNECTIONS_MAX = 1_000'],
+    'unread HTTP/1.1 responses per port': ['src/base/node/http/http1-server.ts', 'unreadBytesMax: 256 << 20'],
+    'padding of an HTTP/1.1 request (leading empty lines, and chunk framing beyond 256 bytes)': [
+      'src/base/node/http/padding-limit.ts',
+      'PADDING_BYTES_MAX = 112 << 10',
     ],
-    'rules for the notifications of a bucket': [
-      'src/services/objects/s3/operations/notifications.ts',
-      'RULES_MAX = 100',
+    'memory for large key-value responses over HTTP/1.1': [
+      'src/base/node/http/http1-server.ts',
+      'partsBytes: 64 << 20',
     ],
-    'undelivered notifications of a bucket': [
-      'src/services/objects/state/events.ts',
-      'WAITING_MAX = 100_000',
+    'memory for key-value request bodies over HTTP/1.1': [
+      'src/base/node/http/http1-server.ts',
+      'bodiesBytesMax: 64 << 20',
     ],
-    'access rules': ['src/cluster/controller/acl-alteration.ts', 'ACLS_MAX = 10_000'],
-    'bytes in an access rule': ['src/cluster/controller/acl-alteration.ts', 'ACL_BYTES_MAX = 2_000'],
-    'bytes in all access rules': ['src/cluster/controller/acl-alteration.ts', 'ALL_BYTES_MAX = 2_000_000'],
-    'filters in a request that deletes access rules': [
-      'src/cluster/controller/acl-alteration.ts',
-      'FILTERS_MAX = 1_000',
+    'records in pending REST Proxy produce requests': [
+      'src/services/bus/proxy/produce-memory.ts',
+      'BYTES_MAX = 256 << 20',
     ],
-    'clients whose usage is counted, for each kind of quota': [
-      'src/broker/quotas/quota-accounts.ts',
-      'TRACKED_CLIENTS_MAX = 10_000',
+    'connections for health checks, metrics and the console': [
+      'src/server/health-port.ts',
+      'connectionsMax: 100',
     ],
-    'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
-    'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
-    'reads from the object store that clients wait for': [
-      'src/tiering/leader/remote-log-reader.ts',
-      'LOADS_MAX = 1_000',
+    'nesting depth of a schema or payload': ['src/services/registry/state/errors.ts', 'depthMax: 200'],
+    'direct and indirect references per schema': [
+      'src/services/registry/state/errors.ts',
+      'referencesMax: 1_000',
     ],
-    'requests to the object store for read-ahead': [
-      'src/tiering/format/remote-read-ahead.ts',
-      'REQUESTS_MAX = 16',
-    ],
-    'searches by time that wait for the object store': [
+    'schema registry contexts': ['src/services/registry/state/errors.ts', 'contextsMax: 1_000'],
+    'remote reads for clients': ['src/tiering/leader/remote-log-reader.ts', 'LOADS_MAX = 1_000'],
+    'remote read-ahead requests': ['src/tiering/format/remote-read-ahead.ts', 'REQUESTS_MAX = 16'],
+    'pending remote searches by timestamp': [
       'src/tiering/leader/remote-log-reader.ts',
       'SEARCHES_MAX = 20_000',
     ],
-    'group offsets in a snapshot of the cluster': ['src/tiering/take-snapshot.ts', 'OFFSETS_MAX = 500_000'],
-    'schemas in a snapshot of the cluster': ['src/tiering/take-snapshot.ts', 'SCHEMAS_LENGTH_MAX = 32 << 20'],
+    'group offsets in a cluster snapshot': ['src/tiering/take-snapshot.ts', 'OFFSETS_MAX = 500_000'],
+    'schemas in a cluster snapshot': ['src/tiering/take-snapshot.ts', 'SCHEMAS_LENGTH_MAX = 32 << 20'],
+    'object key length': ['src/services/objects/s3/request.ts', 'KEY_BYTES_MAX = 1_024'],
+    'size of XML in a request': ['src/services/objects/s3/xml.ts', 'DEPTH_MAX = 16'],
+    'rules for CORS per bucket': ['src/services/objects/s3/cors.ts', 'RULES_MAX = 100'],
+    'bucket policy size': ['src/services/objects/s3/policy.ts', 'POLICY_BYTES_MAX = 20 << 10'],
+    'form fields before the file': ['src/services/objects/s3/payload/form.ts', 'FIELDS_BYTES_MAX = 20 << 10'],
+    'lifetime of a presigned URL (signature version 4)': [
+      'src/services/objects/s3/auth/authenticate.ts',
+      'EXPIRES_SECONDS_MAX = 7 * 86_400',
+    ],
+    'time for a majority to store a change': ['src/blob-log/command-runner.ts', 'TIMEOUT_MS = 10_000'],
+    'notification rules per bucket': [
+      'src/services/objects/s3/operations/notifications.ts',
+      'RULES_MAX = 100',
+    ],
+    'undelivered notifications per bucket': ['src/services/objects/state/events.ts', 'WAITING_MAX = 100_000'],
+    'name of a volume, snapshot or file system': ['src/services/exports/names.ts', 'NAME_LENGTH_MAX = 63'],
+    'ranges in an address list': ['src/services/exports/rules.ts', 'RULES_MAX = 64'],
+    'concurrent listings of buckets, directories and extents per broker': [
+      'src/blob-log/node/blob-log-host.ts',
+      'LISTINGS_MAX = 4',
+    ],
+    'concurrent reads of buckets, volumes and file systems per broker': [
+      'src/blob-log/node/blob-log-host.ts',
+      'READS_MAX = 64',
+    ],
+    'pending NBD or NFS requests per broker': [
+      'src/services/exports/request-window.ts',
+      'PORT_REQUESTS_MAX = 2_048',
+    ],
+    'concurrent [searches](console.md#records)': [
+      'src/services/console/records/topic-scanner.ts',
+      'READERS_MAX = 2',
+    ],
+    'offsets shown per group': ['src/broker/introspection/group-lists.ts', 'POSITIONS_MAX = 10_000'],
+    'partitions per offset reset': ['src/services/console/admin/resets.ts', 'PARTITIONS_MAX = 2_000'],
+    'injected faults per broker': ['src/broker/introspection/faults.ts', 'FAULTS_MAX = 20'],
+    'remembered elections per broker': ['src/cluster/replica/election-history.ts', 'ELECTIONS_MAX = 1_000'],
+    'remembered rebalances per broker': [
+      'src/coordinator/groups/rebalances/history.ts',
+      'BYTES_MAX = 32 << 20',
+    ],
+    'details per rebalance': ['src/coordinator/groups/rebalances/flows.ts', 'PARTITIONS_MAX = 5_000'],
+    'response from another broker': [
+      'src/broker/introspection/introspection.ts',
+      'ANSWER_BYTES_MAX = 1 << 20',
+    ],
+    'displayed key and value': ['src/services/console/keys/texts.ts', 'KEY_BYTES_SHOWN = 1_024'],
+    'key changes sent to a tab': ['src/services/console/keys/feed.ts', 'CHANGES_MAX = 25'],
+    'listed watchers per broker': ['src/broker/introspection/watchers.ts', 'GROUPED_MAX = 5_000'],
   }
   const limits = [...fixed.matchAll(/^\| ([a-z][^|]*) \|/gm)].map(([, limit]) => limit!)
   expect(limits).toEqual(Object.keys(places))
