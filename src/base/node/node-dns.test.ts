@@ -184,7 +184,7 @@ describe('the wait for a record', () => {
       `ns2 does not return the expected value for ${NAME}`,
       ({ ns1 }) => ns1.records.set(NAME, { TXT: ['-value'] }),
     ],
-    ['ns2 fails with', ({ ns2 }) => ns2.names.set(NAME, 'failure')],
+    ['ns2 failed with', ({ ns2 }) => ns2.names.set(NAME, 'failure')],
     ['form a loop', ({ ns1 }) => ns1.records.set(NAME, { CNAME: [NAME] })],
     ['the resolver found no zone', ({ resolver }) => resolver.records.clear()],
   ])('gives up after five minutes: %s', async (problem, arrange) => {

@@ -26,6 +26,6 @@ export function validatePeerLevels(broker: PeerLevels, other: PeerLevels): strin
     return `its version of Loggerhead is too old: it supports feature levels up to ${newest}, but the cluster requires ${needed}. Upgrade it to the version that the other brokers run`
   }
   if (level > 0 && level < oldest)
-    return `its version of Loggerhead is too new: it supports feature level ${oldest} and later, but the cluster is at ${level}. Start a version that supports both levels, and run: loggerhead cluster upgrade. Then start the new version`
+    return `its version of Loggerhead is too new: it supports feature level ${oldest} and later, but the cluster is at level ${level}. Start a version that supports both levels, and run: loggerhead cluster upgrade. Then start the new version`
   return null
 }
