@@ -20,7 +20,7 @@ const { status, stdout: version } = spawnSync('go', ['env', 'GOVERSION'], { enco
 /** Reason why the Go clients cannot run on this machine. Undefined if they can run. */
 export const goMissing = status === 0 ? undefined : 'go is missing'
 
-const timeoutMs = 300_000
+const timeoutMs = 600_000
 
 /**
  * Builds a program if necessary, and returns its path. `folder` contains the source of the program and a

@@ -37,7 +37,7 @@ export const accessRules = {
  * Settings for tests of faults. The times are shorter than Kafka's defaults, so that a leader is replaced
  * within a few seconds after it was killed or paused.
  */
-const forFaults = {
+export const kafkaFaultSettings = {
   ...accessRules,
   'broker.session.timeout.ms': '3000',
   'broker.heartbeat.interval.ms': '500',
@@ -56,7 +56,7 @@ export interface KafkaOptions {
 export async function createKafka(
   folder: string,
   count: number,
-  { settings = forFaults, javaOptions = ['-Xmx512m', '-XX:+UseSerialGC'] }: KafkaOptions = {},
+  { settings = kafkaFaultSettings, javaOptions = ['-Xmx512m', '-XX:+UseSerialGC'] }: KafkaOptions = {},
 ): Promise<Cluster> {
   await ensureKafkaJars()
   const ids = Array.from({ length: count }, (_, index) => index + 1)

@@ -76,6 +76,7 @@ async function createNode(id: number, voters: ReadonlyMap<number, number>, optio
     : undefined
   const settings = {
     ...sharedSettings(count),
+    'loggerhead.kv.log.bytes': storeLogBytes,
     ...options.settings,
     'node.id': `${id}`,
     'process.roles': 'broker,controller',
@@ -91,7 +92,6 @@ async function createNode(id: number, voters: ReadonlyMap<number, number>, optio
     'loggerhead.node.host': `node-${id}`,
     'loggerhead.http.port': `${httpPort}`,
     'loggerhead.kv.listeners': `http://${host}:${storePort}`,
-    'loggerhead.kv.log.bytes': storeLogBytes,
     'loggerhead.schemas.listeners': `http://${host}:${registryPort}`,
     'loggerhead.events.listeners': `http://${host}:${busPort}`,
     'loggerhead.events.push.allowed.networks': '127.0.0.1,::1',
