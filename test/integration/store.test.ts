@@ -103,7 +103,7 @@ test('wrong options are refused before anything is created', async () => {
     [[folder, { engine: 'LSM' }], /engine is "LSM", but must be lsm or btree/],
     [[folder, { value: json() }], /value is not an option of openStore.*values/],
     [[folder, { values: json }], /values is a function, but must be an encoding/],
-    [[{ values: json() }], /the folder is an object, but must be a path/],
+    [[{ values: json() }], /the directory is an object, but must be a path/],
     [[undefined, { readOnly: true }], /an in-memory store is always new/],
   ]
   for (const [args, message] of wrong) await expect(openStore(...(args as [string]))).rejects.toThrow(message)

@@ -169,7 +169,7 @@ test('settings that keep more, and tiering that the original has ended again, ne
     })
     expect(await fixture.adopt()).toEqual([
       'the bucket ends at offset 1',
-      expect.stringMatching(/^skipped: .*remote restore \S+ --undelete/),
+      expect.stringMatching(/^left out: .*remote restore \S+ --undelete/),
     ])
   }))
 
@@ -180,7 +180,7 @@ test('force leaves a topic that was tiered later in the bucket, where a later ad
       await fixture.alter('t', { 'remote.storage.enable': true })
       await fixture.upload('t', 'a1', 'a2')
     })
-    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringMatching(/^skipped: /)])
+    expect(await fixture.adopt({ isForced: true })).toEqual([expect.stringMatching(/^left out: /)])
     await fixture.cluster.pause(20_000)
     await expectKeptWith(fixture, '--set remote.storage.enable=true')
   }))

@@ -61,7 +61,7 @@ export async function untieredOutcome(
   const { rival, purged } = await findForeignMark(archive, ownHistory(metadata.tiers, topicId, index))
   if (!rival) return ''
   if (purged.includes(rival))
-    return `skipped: the original cluster uploaded records, and then deleted the topic or disabled its tiering; to recover them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`
+    return `left out: the original cluster uploaded records, and then deleted the topic or disabled its tiering; to recover them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`
   throw new KafkaError(
     'INVALID_CONFIG',
     `the bucket contains records of this topic, but it is not tiered on this cluster. Run: loggerhead topic alter ${topic} --set remote.storage.enable=true`,
