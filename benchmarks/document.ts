@@ -1,7 +1,8 @@
 /** Replaces the generated parts of documentation pages. Each part is between two HTML comments. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { TABLE_HEAD } from './figure-text.ts'
+import { figure, shownRatio, spread } from './figure-text.ts'
+import type { Finding } from './finding.ts'
 import { repository } from './install.ts'
 
 /** Returns a page with another text between `<!-- NAME: begin … -->` and `<!-- NAME: end -->`. */
@@ -17,17 +18,27 @@ export async function writePart(page: string, name: string, text: string): Promi
   await writeFile(path, withPart(await readFile(path, 'utf8'), name, text))
 }
 
-/** Replaces the lines of a part's table that begin with the same cell, and appends the others. */
+const HEAD = ['| Measurement | Loggerhead | Compared with | Ratio |', '| --- | --- | --- | --- |']
+
+function lineOf(finding: Finding): string {
+  const { what, unit, ours, theirs } = finding
+  return `| ${what}, ${unit} | ${spread(ours)} | ${spread(theirs)} | ${figure(shownRatio(finding))} |`
+}
+
+/**
+ * Replaces the lines of a part's table that begin with the same cell, and appends the others. CPU time is
+ * left out, to keep the table short.
+ */
 export async function writeRows(
   page: string,
   name: string,
-  lines: readonly string[],
+  findings: readonly Finding[],
   machine: string,
 ): Promise<void> {
   const whole = await readFile(join(repository, page), 'utf8')
   const part = whole.slice(whole.indexOf(`<!-- ${name}: begin`), whole.indexOf(`<!-- ${name}: end`))
-  const old = part.split('\n').filter(line => /^\| \w/.test(line))
+  const old = part.split('\n').filter(line => line.startsWith('| ') && !HEAD.includes(line))
+  const lines = findings.filter(({ unit }) => !unit.startsWith('CPU')).map(lineOf)
   const table = new Map([...old, ...lines].map(line => [line.split('|')[1], line]))
-  const text = [`These are medians and ranges, on ${machine}.`, '', TABLE_HEAD, ...table.values()]
-  await writePart(page, name, text.join('\n'))
+  await writePart(page, name, [`Measured on ${machine}.`, '', ...HEAD, ...table.values()].join('\n'))
 }

@@ -15,6 +15,15 @@ export function spread(samples: readonly number[]): string {
   return `${middle} (${figure(Math.min(...samples))}–${figure(Math.max(...samples))})`
 }
 
+/**
+ * Returns the ratio that the documentation shows: that of the two medians as they are printed. Goals are
+ * judged by the median of the rounds' ratios instead, which a reader could not check.
+ */
+export function shownRatio({ ours, theirs }: Pick<Finding, 'ours' | 'theirs'>): number {
+  const printed = (samples: readonly number[]) => Number(figure(median(samples)).replaceAll(',', ''))
+  return printed(ours) / printed(theirs)
+}
+
 export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string {
   if (!must) return '–'
   const [sign, bound] = must.atLeast === undefined ? ['≤', must.atMost!] : ['≥', must.atLeast]
@@ -27,7 +36,7 @@ export function mustText({ must, unit }: Pick<Finding, 'must' | 'unit'>): string
 
 export const TABLE_HEAD = '| | Loggerhead | against | ratio | must | |\n| --- | --- | --- | --- | --- | --- |'
 
-/** Returns a row of a table: what was measured, both sides, the ratio, the goal and the verdict. */
+/** Returns a row for the terminal: what was measured, both sides, the ratio, the goal and the verdict. */
 export function tableRowOf(finding: Finding): string {
   const { what, unit, ours, theirs } = finding
   // The unit is in the first column already.

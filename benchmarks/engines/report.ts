@@ -1,5 +1,5 @@
 /** Formats the figures as lines of JSON, as text for the terminal, and as tables for the documentation. */
-import { figure, mustText, spread } from '../figure-text.ts'
+import { figure, mustText, shownRatio, spread } from '../figure-text.ts'
 import { median, ratios, verdict } from '../finding.ts'
 import { type Figures, type KindOfFigure, kinds } from './figures.ts'
 import type { Judged } from './goals.ts'
@@ -51,14 +51,19 @@ export function goalText(finding: Judged): string {
   return `  ${mark} ${what}: ${parts.join(', ')}; must ${mustText(finding)}`
 }
 
-export function goalTable(findings: readonly Judged[]): string[] {
+export function comparisonTable(findings: readonly Judged[]): string[] {
   const rows = findings.map(finding => {
-    const { what, unit, theirs, beside } = finding
-    const other = theirs.length > 0 ? `${beside} ${spread(theirs)}` : '–'
-    const ratio = theirs.length > 0 ? spread(ratios(finding)) : '–'
-    return [`${what}, ${unit}`, spread(finding.ours), other, ratio, mustText(finding), verdict(finding)]
+    const { what, unit, ours, theirs, beside } = finding
+    return [`${what}, ${unit}`, spread(ours), spread(theirs), figure(shownRatio(finding)), beside]
   })
-  return table(['', 'ours', 'beside', 'ratio', 'must', ''], rows)
+  return table(['Measurement', 'Loggerhead', 'Compared with', 'Ratio', 'Peer'], rows)
+}
+
+/** Returns the table of the findings that have no peer. */
+export function valueTable(findings: readonly Judged[]): string[] {
+  const alone = findings.filter(({ theirs }) => theirs.length === 0)
+  const rows = alone.map(({ what, unit, ours }) => [`${what}, ${unit}`, spread(ours)])
+  return table(['Measurement', 'Result'], rows)
 }
 
 export function rateTable(figures: Figures, workloads: readonly Workload[]): string[] {
@@ -67,24 +72,7 @@ export function rateTable(figures: Figures, workloads: readonly Workload[]): str
     title,
     ...columns.map(contender => spread(figures.of(id, contender, 'rate'))),
   ])
-  return table(['entries/s', ...columns.map(contender => contenders[contender].name)], rows)
-}
-
-export function amplificationTable(figures: Figures, workloads: readonly Workload[]): string[] {
-  const columns = [
-    ['readAmplification', 'lsm'],
-    ['readAmplification', 'btree'],
-    ['writeAmplification', 'lsm'],
-    ['writeAmplification', 'btree'],
-    ['spaceAmplification', 'lsm'],
-    ['spaceAmplification', 'btree'],
-  ] as const
-  const rows = workloads.map(({ id, title }) => [
-    title,
-    ...columns.map(([kind, contender]) => figure(median(figures.of(id, contender, kind)))),
-  ])
-  const head = columns.map(([kind, contender]) => `${shortNames[kind].trim()}, ${contenders[contender].name}`)
-  return table(['bytes for each byte', ...head], rows)
+  return table(['Entries per second', ...columns.map(contender => contenders[contender].name)], rows)
 }
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {

@@ -98,8 +98,8 @@ async function main(): Promise<number> {
   if (strategies.length > 0) print(strategyTable(strategies).join('\n'), strategies.map(strategyLine))
   const command = `npm run bench -- ${process.argv.slice(2).join(' ')}`
   const found = { command, facts, figures }
-  if (values.write) await writeColdPart({ ...found, findings: cold }, limits)
-  if (values.write && !values.only) await writeMainPart({ ...found, findings }, chosen, strategies)
+  if (values.write) await writeColdPart({ ...found, findings: cold })
+  if (values.write && !values.only) await writeMainPart({ ...found, findings }, chosen)
   return failures > 0 || all.some(finding => verdict(finding) === 'fail') ? 1 : 0
 }
 

@@ -2,7 +2,7 @@
  * `npm run bench -- events`: measures the event bus. Publishing and consuming are compared with a REST proxy
  * that the user provides, streams and push with small programs on Apache Kafka.
  *
- * A figure is the median of its rounds, and a ratio that of the rounds' ratios.
+ * A figure is the median of its rounds, and a ratio in the terminal that of the rounds' ratios.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -75,9 +75,10 @@ async function measure(folder: string, wanted: readonly string[]): Promise<void>
     scale: Number(values.scale),
   })
   for (const name of wanted) {
-    const lines = (await rows[name]!(bench)).map(tableRowOf)
-    console.log(lines.join('\n'))
-    if (values.write) await writeRows(PAGE, 'events', lines, facts[0]!)
+    const findings = await rows[name]!(bench)
+    console.log(findings.map(tableRowOf).join('\n'))
+    // That row compares two builds, which tells a user nothing.
+    if (values.write && name !== 'unused') await writeRows(PAGE, 'events', findings, facts[0]!)
   }
 }
 

@@ -1,4 +1,4 @@
-/** Formats the result of a row for the terminal, and as lines of a table. */
+/** Formats the result of a row for the terminal. */
 import { figure, mustText, spread } from '../figure-text.ts'
 import { type Finding, median, meetsAim, ratios, ratiosToLimit, verdict } from '../finding.ts'
 
@@ -36,40 +36,3 @@ export function findingText(finding: Finding): string {
 }
 
 export const tableLine = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
-
-/** Returns the title of a row, where its figures come from, and its table without empty columns. */
-export function resultMarkdown(
-  title: string,
-  { id, date, commit, options, warmUp, stealPercent, findings }: Result,
-): string {
-  const head = [
-    '',
-    'Loggerhead',
-    findings[0]?.peer ?? 'Apache Kafka',
-    'ratio',
-    'limit',
-    'ratio to the limit',
-    'must',
-    'result',
-    'aim',
-  ]
-  const lines = findings.map(finding => [
-    nameOf(finding),
-    spread(finding.ours),
-    spread(finding.theirs),
-    spread(ratios(finding)),
-    spread(finding.limit ?? []),
-    figure(median(ratiosToLimit(finding))),
-    mustText(finding),
-    verdict(finding),
-    aimText(finding),
-  ])
-  const isUsed = (_: string, column: number) => lines.some(cells => cells[column] !== '–')
-  const command = `--rows ${id} ${options}`.trimEnd()
-  const steal = stealPercent === undefined ? '' : ` Steal time: ${stealPercent} %.`
-  return [
-    `**${title}.** \`${command}\` on ${date}, commit ${commit}.${warmUp && ` Warm-up: ${warmUp}.`}${steal}`,
-    '',
-    ...[head, head.map(() => '---'), ...lines].map(cells => tableLine(cells.filter(isUsed))),
-  ].join('\n')
-}

@@ -41,7 +41,7 @@ ${listOf(matrixParts)}
   --minutes N     begins no more rows after this time, and names those that are left
   --quick         only tries the rows: hardly any warm-up, short turns, a twentieth of the data
   --folder DIR    the folder for the brokers' data, up to 20 GB (the system's temporary folder)
-  --write         replaces these rows in results.jsonl, docs/reference/performance.md and README.md
+  --write         replaces these rows in results.jsonl, docs/reference/performance.md, README.md and the charts
   --pages         measures nothing, and writes these pages from results.jsonl
   --peer-only     a second Apache Kafka in place of Loggerhead, to show how much equal brokers differ
 The variable KAFKA_VERSION selects the release of Apache Kafka (${kafkaVersion}).

@@ -16,7 +16,6 @@ import { run } from '../../test/support/harness/process.ts'
 import { printFinding } from '../figure-text.ts'
 import { installCommit, installPackage, node } from '../install.ts'
 import { hostFacts } from '../machine.ts'
-import { KvCharts } from './charts.ts'
 import { REGION_ROWS } from './regions/rows.ts'
 import { cpu, everydayRows, type Group, groupsOf, type Quantity, type Row } from './rows.ts'
 import { type KvReport, type KvServers, type LoadOptions, startEtcd, startLoggerhead } from './servers.ts'
@@ -31,7 +30,6 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '4' },
     scale: { type: 'string', default: '1' },
     base: { type: 'string' },
-    charts: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -51,8 +49,7 @@ const usage = `npm run bench -- kv [options]
   --starts N      repeats all rounds this often, each time with new processes (1)
   --seconds N     seconds of a run (4)
   --scale N       multiplies the numbers of keys, revisions, leases and idle watchers: 0.01 tries the rows out
-  --base REF      compares the CPU time of the everyday rows with that of a commit, instead of etcd
-  --charts        draws the charts of docs/internals/performance-notes.md instead`
+  --base REF      compares the CPU time of the everyday rows with that of a commit, instead of etcd`
 
 const asCheap: Quantity = { ...cpu, must: { of: 'ratio', atMost: 1.03 } }
 
@@ -189,24 +186,12 @@ async function printTable(
   }
 }
 
-async function drawCharts(folder: string, nodeCounts: readonly number[]): Promise<void> {
-  const charts = new KvCharts()
-  for (const nodes of nodeCounts) {
-    const [ours, theirs] = sidesOf(folder, nodes)
-    const servers = { theirs: await theirs.servers(), ours: await ours.servers() }
-    await charts.measure(nodes, servers, { seconds }, rounds)
-    await ours.remove()
-    await theirs.remove()
-  }
-  await charts.write()
-}
-
 async function main(): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-kv-'))
   try {
     await installPackage(folder)
     for (const fact of await hostFacts(folder, base ?? 'etcd 3.7')) console.log(`- ${fact}`)
-    await (values.charts ? drawCharts : printTables)(folder, values.nodes.split(',').map(Number))
+    await printTables(folder, values.nodes.split(',').map(Number))
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

@@ -17,7 +17,7 @@ import { SCENARIOS } from './rows/index.ts'
 import { figure, type Row } from './scenario.ts'
 
 const PAGE = 'docs/reference/large-clusters.md'
-const HEAD = ['| `--rows` | Quantity | Measured | Goal |', '| --- | --- | --- | --- |']
+const HEAD = ['| `--rows` | Quantity | Measured |', '| --- | --- | --- |']
 const all = Object.keys(SCENARIOS)
 
 const { values } = parseArgs({
@@ -56,11 +56,12 @@ async function measure(name: string): Promise<Row[]> {
 
 const isMissed = ({ value, max = Number.POSITIVE_INFINITY }: Row) => !(value <= max)
 
-function lineOf(name: string, row: Row): string {
-  const amount = (value: number) => `${figure(value)} ${row.unit}`.trim()
-  const goal = row.max === undefined ? '' : `≤ ${amount(row.max)}${isMissed(row) ? ', **missed**' : ''}`
-  return `| \`${name}\` | ${row.what} | ${amount(row.value)} | ${goal} |`
-}
+const amount = (value: number, { unit }: Row) => `${figure(value)} ${unit}`.trim()
+const lineOf = (name: string, row: Row) => `| \`${name}\` | ${row.what} | ${amount(row.value, row)} |`
+
+/** Only the terminal shows the goals. */
+const goalOf = (row: Row) =>
+  row.max === undefined ? '' : ` goal: ≤ ${amount(row.max, row)}${isMissed(row) ? ', MISSED' : ''}`
 
 const measured = new Map<string, string[]>()
 console.log(HEAD.join('\n'))
@@ -69,7 +70,7 @@ for (const name of names) {
   if (rows.some(isMissed)) process.exitCode = 1
   const lines = rows.map(row => lineOf(name, row))
   measured.set(name, lines)
-  console.log(lines.join('\n'))
+  console.log(rows.map((row, index) => `${lines[index]}${goalOf(row)}`).join('\n'))
 }
 if (values.write) {
   const old = (await readFile(join(repository, PAGE), 'utf8')).split('\n')

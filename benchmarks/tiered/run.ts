@@ -2,7 +2,7 @@
  * `npm run bench -- tiered`: measures tiered storage. Each row says what it is compared with: Loggerhead
  * without tiering, Apache Kafka, or rclone.
  *
- * A figure is the median of its rounds, and a ratio that of the rounds' ratios.
+ * A figure is the median of its rounds, and a ratio in the terminal that of the rounds' ratios.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -70,10 +70,10 @@ async function measure(folder: string, wanted: readonly string[]): Promise<void>
       pieces: Number(values.pieces),
     })
     const began = performance.now()
-    const lines = (await rows[name]!(bench)).map(tableRowOf)
-    console.log(lines.join('\n'))
+    const findings = await rows[name]!(bench)
+    console.log(findings.map(tableRowOf).join('\n'))
     console.error(`(${name} took ${Math.round((performance.now() - began) / 1_000)} s)`)
-    if (values.write) await writeRows(PAGE, 'tiered', lines, facts[0]!)
+    if (values.write) await writeRows(PAGE, 'tiered', findings, facts[0]!)
   }
 }
 

@@ -1,4 +1,4 @@
-/** The matrix judges each cell, and the means, by the rules of docs/reference/performance.md. */
+/** The matrix judges each cell, and the means, by the goals of benchmarks/kafka/matrix/goals.ts. */
 import { expect, test } from 'vitest'
 import { type Finding, verdict } from '../../benchmarks/finding.ts'
 import { cells, mainCells, waitsForSyncs } from '../../benchmarks/kafka/matrix/cells.ts'

@@ -108,7 +108,7 @@ export const cells: readonly Cell[] = [...variations, ...clientCells, tenMinutes
 export const mainCells: readonly string[] = ['app-lz4', 'app-none', 'app-zstd', 'java-lz4', 'kafkajs-none']
 
 /**
- * The cells that wait for syncs, as docs/internals/performance-notes.md shows. Kafka with `flush.messages=1`
- * judges them.
+ * The cells that wait for syncs, as a run without syncs has shown. Kafka with `flush.messages=1` judges
+ * them.
  */
 export const waitsForSyncs: readonly string[] = ['app-none', 'app-transactions', 'franz-go-none', 'java-none']

@@ -1,4 +1,4 @@
-/** Formats the results of the matrix as one table, with a line for each cell. */
+/** Formats the results of the matrix for the terminal: one table, with a line and the goals of each cell. */
 import { figure, mustText } from '../../figure-text.ts'
 import { type Finding, median, meetsAim, ratios, ratiosToLimit, verdict } from '../../finding.ts'
 import { aimText, type Result, tableLine } from '../report.ts'
