@@ -29,6 +29,10 @@ export interface BrokerOptions {
    * its arguments are appended to this list.
    */
   under?: readonly string[]
+  /** Port of the listener PLAINTEXT. The default is a free port. */
+  port?: number
+  /** Time limit of the start, for a test that starts many brokers on a busy machine. */
+  startMs?: number
   /** The address on which Loggerhead listens. The default is the loopback address. */
   bindHost?: string
   /** Folder with a checkout of Loggerhead. The default is this repository. */
@@ -99,7 +103,7 @@ const sharedSettings = {
 export async function createBroker(kind: BrokerKind, options: BrokerOptions = {}): Promise<BrokerProcess> {
   const folder = options.folder ?? (await mkdtemp(join(tmpdir(), `loggerhead-compat-${kind}-`)))
   await mkdir(folder, { recursive: true })
-  const port = await freePort()
+  const port = options.port ?? (await freePort())
   const { member } = options
   const settings = { ...sharedSettings, ...(member && settingsOf(member)), ...options.settings }
   const recipe =
@@ -112,6 +116,7 @@ export async function createBroker(kind: BrokerKind, options: BrokerOptions = {}
     ...recipe,
     command: command!,
     args,
+    startMs: options.startMs ?? recipe.startMs,
     logFile,
     env: { ...process.env, ...env },
   })
@@ -183,7 +188,7 @@ async function kafkaRecipe(
   folder: string,
   port: number,
   settings: Record<string, string>,
-  { classpath: extraClasspath = '', member, listeners: others = [] }: BrokerOptions,
+  { classpath: extraClasspath = '', member, listeners: others = [], startMs = 120_000 }: BrokerOptions,
 ): Promise<Recipe> {
   await ensureKafkaJars()
   const controllerPort = member?.controllerPorts[member.nodeId - 1] ?? (await freePort())
@@ -216,8 +221,9 @@ async function kafkaRecipe(
   jvm.push('-cp', [classpath, extraClasspath].filter(Boolean).join(':'))
   const format = ['format', '--cluster-id', clusterId, '--config', propertiesFile]
   if (!member) format.push('--standalone')
-  await runOrThrow('java', [...jvm, '-XX:TieredStopAtLevel=1', 'kafka.tools.StorageTool', ...format])
-  return { command: 'java', args: [...jvm, 'kafka.Kafka', propertiesFile], logFolder, startMs: 120_000 }
+  const formatting = [...jvm, '-XX:TieredStopAtLevel=1', 'kafka.tools.StorageTool', ...format]
+  await runOrThrow('java', formatting, { timeoutMs: startMs })
+  return { command: 'java', args: [...jvm, 'kafka.Kafka', propertiesFile], logFolder, startMs }
 }
 
 interface Supervised extends Recipe {

@@ -1,0 +1,48 @@
+/**
+ * Records why tests do not pass, by client. A test that fails only on Loggerhead belongs here only if the
+ * difference is deliberate; otherwise fix the broker. The texts appear on the page as they are.
+ */
+import type { Reason } from './comparison.ts'
+
+export const reasons: Readonly<Record<string, readonly Reason[]>> = {
+  'kafka-go': [
+    {
+      tests: ['TestConsumerGroupWithTopic', 'TestConsumerGroupWithGroupTopicsSingle'],
+      failsOn: 'loggerhead',
+      text:
+        "The group's own Metadata request auto-creates the topic, so on both brokers the first assignment " +
+        "is empty. kafka-go's partition watcher repairs that only if the topic is still missing at its " +
+        'first check. Kafka creates the topic in the background and usually takes long enough, whereas ' +
+        'Loggerhead has created it before it responds. Create topics before you start a kafka-go group.',
+    },
+    {
+      tests: [
+        'TestReaderConsumerGroup/consumer_group_commits_on_close',
+        'TestReaderConsumerGroup/verify_offset_committed',
+        'TestReaderConsumerGroup/verify_offset_committed_when_using_interval_committer',
+      ],
+      failsOn: 'both',
+      text: "The suite's helper `getOffsets` panics on a nil function before it contacts the broker.",
+    },
+    {
+      tests: ['TestReaderReadCompactedMessage'],
+      failsOn: 'both',
+      text: 'It sets `segment.bytes` to 200, and both brokers require at least 1 MiB.',
+    },
+    {
+      tests: ['TestRebalanceTooManyConsumers'],
+      failsOn: 'both',
+      text: 'The reader joins its group before the topic exists, and keeps its empty assignment.',
+    },
+  ],
+  sarama: [
+    {
+      tests: ['TestFuncAdminListConsumerGroupOffsets', 'TestFuncTxnProduceWithBrokerFailure'],
+      failsOn: 'loggerhead',
+      text:
+        'These tests stop a coordinator, in a cluster whose internal topics have two replicas. Kafka ' +
+        'continues with the remaining replica. Loggerhead requires a majority of the replicas, so two ' +
+        'tolerate no failure. Use three replicas.',
+    },
+  ],
+}
