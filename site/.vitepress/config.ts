@@ -24,6 +24,7 @@ export default defineConfig({
     html: false,
     attrs: { disable: true },
     anchor: { slugify },
+    languageAlias: { mjs: 'js', env: 'dotenv' },
     config(markdown) {
       const { rules } = markdown.renderer
       const { fence, code_inline: codeSpan } = rules
