@@ -105,7 +105,7 @@ test('three brokers that are restored from one have the same kinds, also when th
   await cluster.stop(3)
   const restored = await enter(cluster.node(2), original.notes)
   // A cluster in this process cannot load the sample service.
-  const { 'topics and memory of services': _, ...expected } = documented
+  const { 'internal topics and caches of services': _, ...expected } = documented
   await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(expected)
 })
 

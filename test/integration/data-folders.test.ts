@@ -97,10 +97,10 @@ async function expectAllDurableKinds(fixture: StateFixture): Promise<void> {
     Object.entries(await findKinds(fixture)).filter(([, found]) => found !== 'kept')
   // All of this is only in memory.
   await expect.poll(findLosses, { timeout: 60_000 }).toEqual([
-    ['faults, cuts and dead brokers', 'lost'],
+    ['injected faults and killed brokers', 'lost'],
     ['log levels', 'lost'],
     ['locks and retries of share groups', 'kept, except locks'],
-    ['counters of metrics, producer ids and revisions', 'kept, except metrics'],
+    ['metric counters, producer ids and revisions', 'kept, except metrics'],
     ['consumer instances of the REST Proxy', 'lost'],
     ['connections and fetch sessions', 'lost'],
   ])

@@ -61,7 +61,7 @@ const SOON = { interval: 20 }
 
 /** The probes, in an order in which none disturbs a later one. */
 export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
-  'faults, cuts and dead brokers': {
+  'injected faults and killed brokers': {
     create: async ({ broker }) =>
       broker.faults.error('DescribeCluster', 'UNKNOWN_SERVER_ERROR', { clientId: 'faulty' }),
     find: async ({ client }) =>
@@ -121,7 +121,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       settings: setting({ type: 'topic', name: 'orders' }, 'cleanup.policy', 'compact'),
     }),
   },
-  'deleted topics of the options': {
+  'deletion of a topic that `createBroker` lists': {
     create: ({ broker }) => broker.deleteTopic('doomed'),
     find: ({ broker }) => broker.topic('doomed') === undefined,
   },
@@ -197,7 +197,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     'share.delivery.count.limit',
     '3',
   ),
-  'sequences of producers': {
+  'producer sequence numbers': {
     async create(fixture) {
       const producer = { producerId: await takeProducerId(fixture), producerEpoch: 0, baseSequence: 0 }
       const records = buildBatch([{ key: 'o-3', value: 'salt', timestamp: Date.now() }], producer)
@@ -230,7 +230,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     find: ({ broker: { kv }, notes }) =>
       kv.get('past', { revision: Number(notes.past) }).then(Boolean, () => false),
   },
-  'regions of the store': {
+  'key-value regions': {
     sources: ['topic __kv_regions'],
     create: ({ broker: { kv } }) => kv.regions.split('m'),
     find: async ({ broker: { kv } }) => (await kv.regions.list()).length > 1,
@@ -254,7 +254,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       keys: String((await fixture.broker.kv.get('with a lease'))?.lease) === fixture.notes.lease,
     }),
   },
-  'counters of metrics, producer ids and revisions': {
+  'metric counters, producer ids and revisions': {
     // The console stores nothing. It shows counters, and histories that a reset keeps like them.
     // The API for certificates stores nothing either.
     sources: ['record PRODUCER_IDS', 'service console', 'service certificates'],
@@ -274,7 +274,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       }
     },
   },
-  'roles of the store, and `auth enable`': {
+  'key-value roles, and `auth enable`': {
     sources: ['record STORE_ROLE', 'record STORE_USER', 'record STORE_LOGIN'],
     async create(fixture) {
       await askStore(fixture, 'auth/role/add', { name: 'readers' })
@@ -286,7 +286,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       grants: 'roles' in (await askStore(fixture, 'auth/user/get', { name: 'admin' })),
     }),
   },
-  'alarms of the store': {
+  'key-value alarms': {
     create: fixture =>
       askStore(fixture, 'maintenance/alarm', { action: 'ACTIVATE', memberID: '1', alarm: 'NOSPACE' }),
     find: async fixture => 'alarms' in (await askStore(fixture, 'maintenance/alarm', { action: 'GET' })),
@@ -400,11 +400,11 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       }
     },
   },
-  'deleted buckets of the options': {
+  'deletion of a bucket that `createBroker` lists': {
     create: ({ broker }) => new S3(broker.s3).deleteBucket({ Bucket: 'doomed' }),
     find: async fixture => !(await hasBucket(fixture, 'doomed')),
   },
-  'topics and memory of services': {
+  'internal topics and caches of services': {
     create: ({ serviceAddress, headers }) =>
       fetch(`${serviceAddress}/entries`, { method: 'POST', headers, body: 'hello' }),
     find: async ({ serviceAddress, headers }) =>
@@ -460,7 +460,9 @@ export async function findKinds(
 }
 
 function probesFor({ serviceAddress }: StateFixture) {
-  return Object.entries(PROBES).filter(([name]) => serviceAddress || name !== 'topics and memory of services')
+  return Object.entries(PROBES).filter(
+    ([name]) => serviceAddress || name !== 'internal topics and caches of services',
+  )
 }
 
 function joined(parts: Record<string, Probe>): Probe {
