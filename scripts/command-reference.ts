@@ -21,7 +21,8 @@ export function commandsPage(): string {
   )
   const blocks = [
     '# Commands and options',
-    'This page lists every command and option of `loggerhead`, as `loggerhead help COMMAND` prints them. See the [command line reference](cli.md) for conventions, guarantees and limits.',
+    'This page lists every command and option of `loggerhead`, as `loggerhead help COMMAND` prints them. ' +
+      'See the [command line reference](cli.md) for conventions, guarantees and limits.',
     overview.join('\n'),
     `## ${connection.title}`,
     'Commands that connect to a cluster accept these options.',

@@ -269,7 +269,7 @@ export function warnBlocked(terminal: Terminal, blocked: readonly TopicPartition
   terminal.note(`${partitionsText(names.length)} cannot move without a leader: ${namesText(names)}`)
   terminal.note(
     'Start the brokers that host the replicas. If they are permanently lost, run loggerhead cluster ' +
-      'recover. If no replica remains, loggerhead cluster recover --empty reinitializes a partition without ' +
-      'records. Then run this command again.',
+      'recover. If no replica remains, loggerhead cluster recover --empty reinitializes a partition ' +
+      'without records. Then run this command again.',
   )
 }
