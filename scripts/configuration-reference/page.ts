@@ -217,7 +217,8 @@ function allowedText({ allowed }: Setting): string {
 
 /** Puts names of settings, URLs and patterns in code spans, which Markdown neither links nor emphasizes. */
 function prose(text: string): string {
-  const literal = /`[^`]+`|(?<=^|[\s(])(?:\w+:\/\/|__|--|RULE:|loggerhead_|\*|[a-z]+\.[a-z*])\S*?(?=[.,;:)]*(?:\s|$))/g
+  const literal =
+    /`[^`]+`|(?<=^|[\s(])(?:\w+:\/\/|__|--|RULE:|loggerhead_|\*|[a-z]+\.[a-z*])\S*?(?=[.,;:)]*(?:\s|$))/g
   return text.replace(literal, found => (found.startsWith('`') ? found : code(found)))
 }
 

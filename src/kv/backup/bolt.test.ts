@@ -110,7 +110,9 @@ describe('a damaged file', () => {
   })
 
   test('is refused if its end is missing', async () => {
-    await expect(read((await write({ a: { key: 'value' } })).subarray(0, -1))).rejects.toThrow('size should be')
+    await expect(read((await write({ a: { key: 'value' } })).subarray(0, -1))).rejects.toThrow(
+      'size should be',
+    )
   })
 
   test('is refused if a branch leads back to itself', async () => {
