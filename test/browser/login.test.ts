@@ -22,7 +22,7 @@ test('a user logs in and out, and the browser keeps no cookie and no password', 
   const broker = await site.broker({ users: { ann: [] } })
   const page = await site.open(broker)
   await logIn(page, 'ann', 'guess')
-  await page.getByRole('alert').getByText('the name or the password is wrong').waitFor()
+  await page.getByRole('alert').getByText('invalid user name or password').waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
 

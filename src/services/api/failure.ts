@@ -88,7 +88,7 @@ export function responseToFailure(error: unknown, host: Pick<ServiceHost, 'name'
 function sentenceOf({ error, detail }: KafkaError): string {
   if (detail !== null) return detail
   if (error.endsWith('_AUTHORIZATION_FAILED'))
-    return 'permission denied: the console shows the missing permission under Refusals'
+    return 'permission denied: the console shows the missing permission under Denied requests'
   if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'there is no such topic or partition'
   return `the broker returned ${error}`
 }

@@ -63,7 +63,7 @@ function Figures(group: Described) {
         { label: 'State', value: text, tone, note: `${type} group on broker ${coordinator}` },
         { label: 'Members', value: formatCount(size), note: size > 0 && assignor && `assignor: ${assignor}` },
         { label: 'Lag', value: lagText(group), note: `records in ${plural(topics.length, 'topic')}` },
-        { label: 'Behind by', value: timeLagText(group), note: 'age of the oldest unread record' },
+        { label: 'Time lag', value: timeLagText(group), note: 'age of the oldest unread record' },
       ]}
     />
   )

@@ -36,7 +36,7 @@ export function Journey({ way, address }: Props) {
       </Stage>
       <Stage title="Committed" isReached={isCommitted}>
         <Stop
-          title={isCommitted ? 'Below the high watermark' : 'Above the high watermark'}
+          title={isCommitted ? 'Below high watermark' : 'Above high watermark'}
           tone={isCommitted ? 'good' : 'warn'}
         >
           {isCommitted

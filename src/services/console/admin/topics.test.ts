@@ -118,7 +118,7 @@ test('an error that is only a code in the protocol gets a sentence', () =>
     async fixture => {
       await expect(fixture.as('ann').call('POST /topics', { name: 'orders' })).rejects.toMatchObject({
         error: 'TOPIC_AUTHORIZATION_FAILED',
-        message: 'permission denied: the console shows the missing permission under Refusals',
+        message: 'permission denied: the console shows the missing permission under Denied requests',
       })
     },
     { users: { ann: [] } },

@@ -46,7 +46,7 @@ export const keyRoutes = {
         throw apiError(409, 'AUTH_NOT_ENABLED', 'authentication is not enabled for the key-value store')
       const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
       const token = isRight ? await accounts.tokens.issue(user) : undefined
-      if (token === undefined) throw apiError(403, 'LOGIN_FAILED', 'incorrect username or password')
+      if (token === undefined) throw apiError(403, 'LOGIN_FAILED', 'invalid user name or password')
       return { token }
     },
   }),
