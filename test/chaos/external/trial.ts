@@ -126,7 +126,8 @@ async function playFaults(
 
 async function playControl(cluster: Cluster, workload: Workload, report: Report): Promise<boolean> {
   await rollBack(cluster, () => workload.progress())
-  await workload.progress()
+  // Clients may never recover from this. Kubernetes' traffic keeps expecting the revisions that were lost.
+  await workload.progress().catch(error => console.log(`        after the rollback: ${error}`))
   const { violations, hasFoundLoss } = await workload.finish()
   report.judge('the checks detect that all nodes were rolled back', hasFoundLoss ? [] : ['no loss was found'])
   for (const [guarantee, [first]] of Object.entries(violations))

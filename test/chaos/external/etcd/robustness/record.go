@@ -47,10 +47,11 @@ func record(logger *zap.Logger, directory, mixName string, endpoints []string) e
 	if err := runTraffic(ctx, logger, mix, endpoints, clients); err != nil {
 		return err
 	}
-	if err := writeLast(ctx, endpoints, clients); err != nil {
+	revision, err := writeBeyond(ctx, report.OperationsMaxRevision(clients.Reports()), endpoints, watchers)
+	if err != nil {
 		return err
 	}
-	lastRevision <- report.OperationsMaxRevision(clients.Reports())
+	lastRevision <- revision
 	if err := <-watchError; err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func runTraffic(
 		traffic.SimulateWatchTraffic(ctx, &loops, &watches, endpoints, clients, mix, traffic.RunWatchLoopParam{
 			QPSLimiter: limiter, KeyStore: keys, Storage: objects, Finish: finish, Config: watches, Logger: logger,
 		}),
-		traffic.SimulateCompactionTraffic(ctx, &loops, &compaction, endpoints, clients, mix,
+		traffic.SimulateCompactionTraffic(ctx, &loops, &compaction, endpoints, clients, restartingCompaction{mix, logger},
 			traffic.RunCompactLoopParam{Period: compaction.Period, Finish: finish}),
 	)
 	if err == nil {
@@ -97,11 +98,20 @@ func runTraffic(
 	return err
 }
 
-// writeLast ends the history with a successful write, which etcd's validation requires.
-func writeLast(ctx context.Context, endpoints []string, clients *client.ClientSet) error {
-	writer, err := clients.NewClient(endpoints)
-	if err == nil {
-		_, err = writer.Put(ctx, "last", "write")
+// writeBeyond ends the history with a successful write, which etcd's validation requires, and returns its
+// revision. If the store has lost revisions, it writes until it has passed them, so that the watchers end.
+func writeBeyond(ctx context.Context, highest int64, endpoints []string, set *client.ClientSet) (int64, error) {
+	writer, err := set.NewClient(endpoints)
+	if err != nil {
+		return 0, err
 	}
-	return err
+	for {
+		response, err := writer.Put(ctx, "last", fmt.Sprint(set.IdentityProvider().NewRequestID()))
+		if err != nil {
+			return 0, err
+		}
+		if response.Header.Revision > highest {
+			return response.Header.Revision, nil
+		}
+	}
 }
