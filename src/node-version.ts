@@ -10,4 +10,4 @@ const [major = 0, minor = 0] = node.split('.').map(Number)
 
 // Bun and Deno report a version of Node too, but it does not say what they support.
 if (!bun && !deno && (major < 22 || (major === 22 && minor < 22)))
-  throw new Error(`loggerhead needs Node 22.22 or newer; this is ${process.version}`)
+  throw new Error(`loggerhead requires Node 22.22 or newer; this is ${process.version}`)

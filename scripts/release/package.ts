@@ -47,7 +47,7 @@ function lint(tarball: string): void {
 
 /** Throws unless each entry point loads on this Node, and tells an old Node which version it needs. */
 function loadEverything(cwd: string): void {
-  const needed = `loggerhead needs Node ${packageJson.engines.node.replace('>=', '')} or newer`
+  const needed = `loggerhead requires Node ${packageJson.engines.node.replace('>=', '')} or newer`
   const ways = entryPoints.flatMap(({ specifier, hasCommonjs }) =>
     (hasCommonjs ? ['import', 'require'] : ['import']).map(load => ['--eval', `${load}('${specifier}')`]),
   )
