@@ -273,7 +273,10 @@ describe('the listener for controllers, beside one that requires a login', () =>
       'the node joins a cluster',
       { ...unmarked, KAFKA_NODE_ID: '4', KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: 'other:9093' },
     ],
-    ['a broker has whose name has no security protocol', { ...misspelt, KAFKA_PROCESS_ROLES: 'broker' }],
+    [
+      'a broker has a listener whose name has no security protocol',
+      { ...misspelt, KAFKA_PROCESS_ROLES: 'broker' },
+    ],
     [
       'only one of two names is misspelt',
       {
