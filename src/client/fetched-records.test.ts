@@ -84,7 +84,7 @@ test('returns the records before an unreadable batch, and names that batch in th
 })
 
 test.each(['v0', 'v1'])('messages of format %s are refused, not skipped', async name => {
-  await expect(read(readOldMessages(name), 0)).rejects.toThrow(new RegExp(`have format ${name}`))
+  await expect(read(readOldMessages(name), 0)).rejects.toThrow(new RegExp(`use format ${name}`))
 })
 
 test('records before messages of an old format are returned first', async () => {

@@ -104,7 +104,7 @@ test('describe names the member for which the rebalance of a consumer group wait
   while (bob.epoch <= ann.epoch) await bob.heartbeat()
   expect(await json('describe billing')).toMatchObject([{ state: 'Reconciling', waitsFor: ['ann'] }])
   const { lines } = await cli('describe billing')
-  expect(lines).toContain('WAITING FOR     ann')
+  expect(lines).toContain('WAITING FOR   ann')
   expect(lines.find(line => line.startsWith('ann'))).toMatch(/ orders-0, orders-1 +orders-\d$/)
   await ann.settle(1)
   expect(await json('describe billing')).toMatchObject([{ waitsFor: ['bob'] }])

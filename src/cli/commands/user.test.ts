@@ -86,7 +86,7 @@ test('a new password is typed twice, or is the first line of the input in UTF-8'
       'password for admin: ',
       'new password for ann: ',
       'confirm the password: ',
-      expect.stringContaining('differ'),
+      expect.stringContaining('the passwords do not match'),
     ],
   })
   expect((await runCommand(create, { env, secrets: ['root'], input: 'grün' })).code).toBe(0)

@@ -86,7 +86,7 @@ test('a certificate can be in a file of its own, in a key store or in the settin
   await expect(read({ property: [keyStore] })).rejects.toThrow('server.p12 (-X): ')
 })
 
-test('a user from the command line does not get the password for another one in the file', async () => {
+test('a user from the command line does not get the password of another one in the file', async () => {
   const commandConfig = await fileWith('sasl.username=alice\nsasl.password=hers\nsecurity.protocol=SASL_SSL')
   await expect(read({ commandConfig, user: 'bob' })).rejects.toThrow('the password for bob is missing')
   const { login, tls } = await read({ commandConfig, user: 'bob' }, { LOGGERHEAD_PASSWORD: 'his' })
@@ -112,7 +112,7 @@ test.each([
   ['ssl.keystore.location', 'server.p12'],
   ['ssl.keystore.location', 'server.jks'],
   ['ssl.truststore.location', 'authority.p12'],
-])('the password for %s=%s is asked for', async (name, file) => {
+])('the password of %s=%s is asked for', async (name, file) => {
   const options = { property: [`${name}=${certificatePath(file)}`] }
   const { certificate, authorities } = (await read(options, {}, 'secret')).tls!.context()
   expect(certificate ?? authorities).toContain('BEGIN CERTIFICATE')

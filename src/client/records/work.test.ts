@@ -115,7 +115,7 @@ describe('a filter', () => {
 
   test.each([
     ['value.total >', 'not valid CEL'],
-    ['total > 100', 'names total, but a record has only key, value'],
+    ['total > 100', 'refers to total, but a record has only key, value'],
     ['value.all(a, value.all(b, value.all(c, true)))', 'nests more than 2 loops'],
   ])('is refused if it is invalid (%#)', (filter, message) =>
     expect(find([], { filter })).rejects.toThrow(message),
