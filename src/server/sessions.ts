@@ -86,7 +86,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (!login || !takesPasswords(host)) return authenticateAsListener(request, broker)
       const scope = await sessionScope(login.user, host)
       if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
-        throw authError(401, 'the session has expired: log in again')
+        throw authError(401, 'the session has expired or was revoked: log in again')
       return httpCallerOf(scope, host)
     },
   }

@@ -114,7 +114,7 @@ function Fields(props: { topics: readonly string[]; choice: Choice; onChange(to:
 }
 
 function Preview({ moves }: { moves: readonly Move[] }) {
-  if (moves.length === 0) return <Notice>The group has no offsets for this partition.</Notice>
+  if (moves.length === 0) return <Notice>No partitions match this selection.</Notice>
   const shifts = moves.map(
     ({ before, start, end, offset }) => offset - Math.min(Math.max(before ?? 0, start), end),
   )

@@ -150,8 +150,8 @@ function Remembered({
       <SilentBrokers silent={silent} />
       {children}
       <p class="muted">
-        Brokers keep the last 50 rebalances of each group in memory. Showing rebalances since{' '}
-        {formatTime(since)}.
+        Brokers keep up to 50 rebalances of each group in memory. Showing rebalances since {formatTime(since)}
+        .
       </p>
     </>
   )

@@ -21,7 +21,7 @@ if (status === 0) {
   if (barred.length > 0)
     refuse(`a removed broker never becomes ready. First run: loggerhead cluster remove --cancel ${barred}`)
 } else if (await lookup(NEXT_POD).catch(({ code }) => code !== 'ENOTFOUND')) {
-  refuse('the brokers could not be listed. Repair it first, or set scaleDownCheck.env')
+  refuse('the brokers could not be listed. Repair the cluster first, or set scaleDownCheck.env')
 }
 
 function refuse(reason) {

@@ -112,9 +112,8 @@ function linesOf(nodeId: number, { voters, newestTerm, endOffset }: QuorumState)
     'Use this only if a majority of these voters is permanently lost. Stop all other brokers first.',
     'If several brokers remain, compare their METADATA with --dry. Choose the one with the highest',
     'term, and then the highest offset. Changes that it does not have, such as new topics, are lost.',
-    'The recovered cluster rejects the old data of all other brokers. Never start a majority of the lost ' +
-      'brokers',
-    'with their old directories: they would serve the old data under the same cluster id.',
+    'The recovered cluster rejects the old data of all other brokers. Never start a majority of the lost',
+    'brokers with their old directories: they would serve the old data under the same cluster id.',
   ]
 }
 

@@ -30,8 +30,8 @@ const WARNING = [
 const FORCE_WARNING = 'With --force, records are permanently deleted if the brokers and the bucket disagree.'
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const OLDER_SETTINGS =
-  'Change the settings of these topics as shown, and run this command again. Afterwards, you can change ' +
-  'them again.'
+  'Change the settings of these topics as shown, and run this command again. Afterwards, you can choose ' +
+  'any settings.'
 const FAILED =
   'See loggerhead cluster health, and run this command again. Only partitions that are not tiered can be ' +
   'skipped, with --force.'
