@@ -5,6 +5,7 @@
 import { pbkdf2Sync, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { AlterUserScramCredentials } from '../../src/protocol/messages/alter-user-scram-credentials.ts'
+import { DescribeUserScramCredentials } from '../../src/protocol/messages/describe-user-scram-credentials.ts'
 import { findCoordinator } from '../../test/support/clients/requests.ts'
 import { Connection } from '../../test/support/clients/wire.ts'
 import {
@@ -104,6 +105,11 @@ export class Brokers {
       upsertions,
     })
     if (results[0]!.errorCode !== 0) throw new Error(`cannot create ${name}: ${results[0]!.errorMessage}`)
+    // Apache Kafka responds before its broker has applied the record.
+    await until(`the user ${name}`, async () => {
+      const described = await ask(this.#nodes[0]!, DescribeUserScramCredentials, 0, { users: [{ name }] })
+      return described.results[0]?.errorCode === 0
+    })
   }
 
   async remove(): Promise<void> {

@@ -13,7 +13,7 @@ export const parseGo: Parser = (test, output, exitCode) => {
   let current = test
   for (const line of output.split('\n')) {
     const [, event, name] = /(?:===|---) (RUN|CONT|NAME|PASS|FAIL|SKIP):? +(\S+)/.exec(line) ?? []
-    const [, message] = /^ +\w+\.go:\d+: (.*)/.exec(line) ?? []
+    const [, message] = /^ +\w+_test\.go:\d+: (.*)/.exec(line) ?? []
     if (message) lastMessages.set(current, message)
     if (!name || !isWithin(name, test)) continue
     current = name

@@ -16,6 +16,11 @@ export const reasons: Readonly<Record<string, readonly Reason[]>> = {
         'Loggerhead has created it before it responds. Create topics before you start a kafka-go group.',
     },
     {
+      tests: ['TestClientElectLeaders'],
+      failsOn: 'kafka',
+      text: "The request has a timeout of 0 ms, so Kafka's controller returns REQUEST_TIMED_OUT.",
+    },
+    {
       tests: [
         'TestReaderConsumerGroup/consumer_group_commits_on_close',
         'TestReaderConsumerGroup/verify_offset_committed',
@@ -23,6 +28,11 @@ export const reasons: Readonly<Record<string, readonly Reason[]>> = {
       ],
       failsOn: 'both',
       text: "The suite's helper `getOffsets` panics on a nil function before it contacts the broker.",
+    },
+    {
+      tests: ['TestReaderConsumerGroup/consumer_group_rebalance'],
+      failsOn: 'both',
+      text: 'It expects two readers to get equal shares of a topic with three partitions.',
     },
     {
       tests: ['TestReaderReadCompactedMessage'],

@@ -31,8 +31,9 @@ describe('the output of a Go test', () => {
   const begun = ['=== RUN   T', '=== RUN   T/a', '=== RUN   T/b']
 
   test('yields the subtests in place of their parent, and the reason of a skip', () => {
+    const messages = ['    x_test.go:7: needs Docker', '    panic.go:9: a deferred clean-up']
     const ended = ['--- FAIL: T (1s)', '    --- FAIL: T/a (1s)', '    --- SKIP: T/b (0s)']
-    expect(parse('T', 1, ...begun, '    x_test.go:7: needs Docker', ...ended)).toEqual([
+    expect(parse('T', 1, ...begun, ...messages, ...ended)).toEqual([
       'T/a: failed',
       'T/b: skipped: needs Docker',
     ])

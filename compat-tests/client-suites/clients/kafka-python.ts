@@ -21,7 +21,7 @@ const settings = {
   'group.min.session.timeout.ms': '1000',
 }
 
-/** The fixtures import `test/service.py`, which the distribution lacks. An external broker needs none of it. */
+/** The fixtures import `test/service.py`, which the distribution lacks. It only starts brokers. */
 const serviceStub = 'from unittest.mock import Mock\nExternalService = SpawnedService = lambda *_: Mock()\n'
 
 const OWN_BROKER = "Starts its own broker from Kafka's scripts and templates, which the distribution lacks"
