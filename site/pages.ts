@@ -1,6 +1,6 @@
 /**
- * Turns the repository's Markdown into the pages of the site. The Markdown is written for GitHub, and contains
- * nothing that only the site understands.
+ * Turns the repository's Markdown into the pages of the site. The Markdown is written for GitHub, and
+ * contains nothing that only the site understands.
  *
  * Invariants:
  * - A page has the path of its source, except that `README.md` becomes `index.md`.

@@ -14,7 +14,7 @@ import { sourceSettings } from '../../src/settings/tiering/source-settings.ts'
 import { findTopicSetting, topicSettings, whyIgnored } from '../../src/settings/topic-settings.ts'
 import { ESSENTIALS, findSectionEntry, SECTIONS, type Section } from './sections.ts'
 
-/** Returns the settings that users can set and that have an effect, or those that are ignored for a reason. */
+/** Returns the users' settings that have an effect, or those that are ignored for a reason. */
 export function publicSettings(reason?: SettingsTableEntry['ignored']): SettingsTableEntry[] {
   return [...allSettings().values()].filter(({ setting, ignored }) => !setting.internal && ignored === reason)
 }

@@ -1,4 +1,4 @@
-/** Configures VitePress so that it renders the repository's Markdown as GitHub does, with the same anchors. */
+/** Configures VitePress to render the repository's Markdown as GitHub does, with the same anchors. */
 import { defineConfig } from 'vitepress'
 import { sidebar } from '../pages.ts'
 

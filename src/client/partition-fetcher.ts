@@ -361,7 +361,7 @@ export class PartitionFetcher {
     else await this.#updateLeaders().catch(() => {})
   }
 
-  /** After a silence, the client asks the other brokers, which may take `maxWaitMs`. `stop` ends that wait. */
+  /** After a silence, asking the other brokers may take `maxWaitMs`. `stop` ends that wait. */
   #waitForRetry(error: Error, source: number): Promise<boolean> {
     const mayRetry = this.#pausesAfter(error, source).after(error, isRetriable)
     if (!isSilence(error)) return mayRetry

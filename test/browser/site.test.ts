@@ -24,7 +24,7 @@ beforeAll(async () => {
 
 afterAll(() => browser?.close())
 
-/** Opens a tab that gets its files from the build. The test fails if a page throws or requests anything else. */
+/** Opens a tab on the files of the build. The test fails if a page throws or requests anything else. */
 async function open(url: string): Promise<Page> {
   const page = await browser.newPage({ viewport: { width: 1360, height: 860 } })
   const problems: string[] = []

@@ -70,7 +70,7 @@ test("no page and no message sends the reader to Kafka's tools, which need a JVM
     // The reader comes from Apache Kafka, and has it.
     [/^docs\/guides\/(?:import|mirror[a-z-]*)\.md$/, /./],
     [/^docs\/formats\/record-batch\.md$/, /--bootstrap-server OLD:/],
-    [/^docs\/reference\/performance\.md$/, /^- \*\*Kafka\*\* runs/],
+    [/^docs\/reference\/performance\.md$/, /^- \*\*Settings\.\*\* Kafka runs/],
     // These lines only say that the tools, or their names, work too.
     [/^docs\/guides\/authorization\.md$/, /ACLs are the same as in Apache Kafka/],
     [/^docs\/reference\/cluster\.md$/, /^\*\*Choosing voters yourself/],

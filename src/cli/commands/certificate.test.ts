@@ -89,7 +89,10 @@ test('renew tells a failed order from one that takes long, and list says why non
     'loggerhead.acme.directory.url': `https://127.0.0.1:${(silent.address() as AddressInfo).port}/directory`,
   })
   expect((await cli('renew --wait 0')).code).toBe(0)
-  expect(await cli('renew --wait 1')).toMatchObject({ code: 3, notes: [expect.stringContaining('is still in progress')] })
+  expect(await cli('renew --wait 1')).toMatchObject({
+    code: 3,
+    notes: [expect.stringContaining('is still in progress')],
+  })
   silent.close()
   for (const socket of sockets) socket.destroy()
   expect(await cli('renew')).toMatchObject({ code: 1, notes: [expect.stringContaining('order failed')] })

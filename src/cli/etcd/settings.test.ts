@@ -126,7 +126,7 @@ describe('a flag is refused with a remedy:', () => {
     ],
     [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revocation lists are not supported'],
     [{ 'auth-token': 'other' }, '--auth-token other: must be simple or jwt'],
-    [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a time'],
+    [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a duration'],
     [{ 'auth-token-ttl': '5m' }, '--auth-token-ttl 5m: must be a number of seconds'],
     [{ discovery: 'x' }, '--discovery: discovery is not supported: list all members in --initial-cluster'],
     [

@@ -48,6 +48,9 @@ test('reports a partition with a damaged batch, and reads the others completely'
     await writeFile(`${folder}/${SEGMENT}`, bytes)
   })
   const result = await runCommand(['consume', 't', '--exit', '-b', address])
-  expect(result).toMatchObject({ code: 1, notes: [expect.stringMatching(/^t-1 cannot be read/)] })
+  expect(result).toMatchObject({
+    code: 1,
+    notes: [expect.stringMatching(/^skipping t-1, which cannot be read/)],
+  })
   expect(result.lines).toEqual(expect.arrayContaining(['0a', '0b', '2a', '2b']))
 })

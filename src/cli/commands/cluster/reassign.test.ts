@@ -186,7 +186,11 @@ test('drain fails if a move is cancelled, or the broker gets a new topic', { tag
   await cli('topic create late -p 1 -r 3')
   await cli('cluster reassign cancel orders')
   const { code, lines, notes } = await draining
-  expect([code, lines, notes.at(-1)]).toEqual([1, [], expect.stringMatching(/^late-0, orders-0: placement differs/)])
+  expect([code, lines, notes.at(-1)]).toEqual([
+    1,
+    [],
+    expect.stringMatching(/^late-0, orders-0: placement differs/),
+  ])
 })
 
 test('a command that cannot be carried out says what to do, and changes nothing', async () => {

@@ -38,5 +38,5 @@ test('cluster upgrade says what a level brings, and raises it only when the user
   const { code, lines, notes } = await upgrade('--json', 'y\n')
   expect(notes.join('\n')).toContain('This cannot be undone')
   expect({ code, lines }).toEqual({ code: 0, lines: [`{"level":${NEXT_LEVEL},"newest":${NEXT_LEVEL}}`] })
-  expect((await upgrade('--yes')).lines).toEqual([expect.stringContaining('the newest')])
+  expect((await upgrade('--yes')).lines).toEqual([expect.stringContaining('the latest')])
 })

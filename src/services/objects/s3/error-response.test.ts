@@ -13,7 +13,7 @@ test.each<[Error, number, string]>([
   [new KafkaError('UNSUPPORTED_VERSION', 'run the upgrade'), 501, 'run the upgrade'],
   [new HttpError({ status: 408 }), 400, 'RequestTimeout'],
   [Object.assign(new Error('secret'), { code: 'ENOSPC' }), 507, 'InsufficientStorage'],
-  [new CorruptionError('/secret', 0, 'wrong CRC'), 500, 'is damaged'],
+  [new CorruptionError('/secret', 0, 'wrong CRC'), 500, 'is corrupt'],
   [new TypeError('secret'), 500, 'InternalError'],
   [s3Error('NoSuchKey', undefined, { Key: '<' }), 404, '<Key>&lt;</Key><RequestId>id</RequestId>'],
 ])('%s becomes status %i with %s', (error, status, text) => {
