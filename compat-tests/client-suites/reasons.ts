@@ -7,15 +7,6 @@ import type { Reason } from './comparison.ts'
 export const reasons: Readonly<Record<string, readonly Reason[]>> = {
   'kafka-go': [
     {
-      tests: ['TestConsumerGroupWithTopic', 'TestConsumerGroupWithGroupTopicsSingle'],
-      failsOn: 'loggerhead',
-      text:
-        "The group's own Metadata request auto-creates the topic, so on both brokers the first assignment " +
-        "is empty. kafka-go's partition watcher repairs that only if the topic is still missing at its " +
-        'first check. Kafka creates the topic in the background and usually takes long enough, whereas ' +
-        'Loggerhead has created it before it responds. Create topics before you start a kafka-go group.',
-    },
-    {
       tests: ['TestClientElectLeaders'],
       failsOn: 'kafka',
       text: "The request has a timeout of 0 ms, so Kafka's controller returns REQUEST_TIMED_OUT.",

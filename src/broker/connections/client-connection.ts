@@ -181,6 +181,8 @@ export class ClientConnection implements ClientSession, MonitoredConnection {
   isClosed = false
   software: ClientSoftware = UNKNOWN_SOFTWARE
   release: KafkaRelease | undefined
+  isGroupMember = false
+  newTopic: ClientSession['newTopic']
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined
   #isAdmitted: boolean

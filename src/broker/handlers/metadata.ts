@@ -8,6 +8,10 @@
  * Unlike Kafka's, the response waits until clients can use the topic, so the next request succeeds. It also
  * waits for a topic that another client is creating.
  *
+ * There is one exception. A group's leader that creates a topic this way assigns none of its partitions.
+ * kafka-go joins again only if the topic is still missing right afterwards, as it is in Kafka, and would
+ * otherwise never consume it. So a connection that has joined a group gets the error twice.
+ *
  * Versions:
  *
  * - v0: an empty list of topics means all topics. Later versions use null for this.
@@ -71,6 +75,8 @@ export const metadata = handler(Metadata, {
 const { DESCRIBE } = AclOperation
 /** Number of topics after which the time of the turn is looked at. */
 const TOPICS_PER_STEP = 256
+/** Long enough for SyncGroup and OffsetFetch. A later request belongs to the next rebalance. */
+const REPEATED_ERROR_MS = 2_000
 
 type Request = RequestOf<typeof Metadata>
 /** The error for a topic that the request has created is a normal step, and no mistake of the client. */
@@ -129,18 +135,32 @@ async function findWanted(
   if (!isGrantedOnNamedTopic(context, DESCRIBE, wanted.name))
     return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
-  if (topic) return topic
+  if (topic) return repeatsError(wanted.name, context) ? justCreated(wanted, context) : topic
   // A request may name tens of thousands of unknown topics, so no error is thrown for each of them.
   if (validateTopicName(wanted.name)) return unknownTopic(wanted, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
     await createOnUse(wanted.name, context)
-    const errorCode = context.session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return { ...unknownTopic(wanted, errorCode), isJustCreated: true }
+    const { session, broker } = context
+    if (session.isGroupMember) session.newTopic = { name: wanted.name, createdAt: broker.clock.mono() }
+    return justCreated(wanted, context)
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
   }
+}
+
+function justCreated(wanted: MetadataRequestTopic, { session }: HandlerContext): CreatedTopic {
+  const errorCode = session.release?.newTopicError ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  return { ...unknownTopic(wanted, errorCode), isJustCreated: true }
+}
+
+/** Returns true at most once, if a group member asks again for the topic that it has just created. */
+function repeatsError(name: string, { session, broker }: HandlerContext): boolean {
+  if (session.newTopic?.name !== name) return false
+  const { createdAt } = session.newTopic
+  session.newTopic = undefined
+  return broker.clock.mono() - createdAt < REPEATED_ERROR_MS
 }
 
 function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerContext): boolean {

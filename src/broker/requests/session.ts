@@ -54,6 +54,10 @@ export interface ClientSession {
    * brokers and services. Loggerhead's own command lifts it with ApiVersions.
    */
   release?: KafkaRelease | undefined
+  /** Whether the client has sent JoinGroup on this connection. */
+  isGroupMember?: boolean
+  /** The topic that this group member has created last by using it, and when; see `handlers/metadata`. */
+  newTopic?: { readonly name: string; readonly createdAt: number } | undefined
   /**
    * The time between the first two requests. Clients wait for the response to ApiVersions, and then go on at
    * once, so this estimates the round trip. Missing before the second request.
