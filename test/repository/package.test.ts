@@ -138,7 +138,7 @@ function declarations(): string[] {
 
 test('declares the public types with their docstrings, and not the internals of the broker', () => {
   const text = declarations().join('')
-  expect(text).toContain('Starts a broker.')
+  expect(text).toContain('Starts a broker in this process')
   expect(text).not.toMatch(/class (?:PartitionLog|KafkaClient|KvStore)\b/)
   expect(text.length).toBeLessThan(200_000)
 })
