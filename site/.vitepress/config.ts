@@ -51,13 +51,24 @@ export default defineConfig({
       provider: 'local',
       options: {
         detailedView: true,
+        // These functions are sent to the browser as text, so they can use nothing from outside.
         miniSearch: {
+          options: {
+            // Drops filler words, and the endings that would keep "upgrading" from matching "upgrade".
+            processTerm: (word: string) =>
+              /^(?:an?|the|to|of|in|is|do|i|my|how|what|much|many)$/i.test(word)
+                ? null
+                : word.toLowerCase().replace(/(?<=\w{3})(?:ing|ed|es|e|s)$/, ''),
+          },
           searchOptions: {
-            // Most searches are for a task. This function is sent to the browser, so it can use no imports.
+            // With looser matching, long tables would outrank every guide.
+            fuzzy: (term: string) => (term.length > 6 ? 1 : 0),
+            prefix: (_: string, index: number, terms: string[]) => index === terms.length - 1,
+            // Most searches are for a task.
             boostDocument: (id: string) => {
               if (/\/(?:internals|decisions|formats)\/|ARCHITECTURE|CONTRIBUTING|CHANGELOG/.test(id))
                 return 0.3
-              return id.includes('/reference/') ? 0.7 : 1
+              return id.includes('/reference/') ? 0.6 : 1
             },
           },
         },

@@ -92,7 +92,7 @@ test.each([
   const page = await open(`${ORIGIN}/`)
   await page.getByRole('button', { name: 'Search' }).click()
   await page.getByRole('searchbox').fill(query)
-  const results = page.getByRole('listbox').getByRole('link')
+  const results = page.getByRole('listbox').locator('a.result')
   await results.first().waitFor()
   const first = await Promise.all((await results.all()).slice(0, 3).map(link => link.getAttribute('href')))
   expect(first.map(link => link!.split('#')[0])).toContain(`/docs/${path}.html`)
