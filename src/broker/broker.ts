@@ -545,7 +545,7 @@ function contextOf(
     foregroundWork: new SchedulingGroup(clock, 'foreground'),
     backgroundWork: new SchedulingGroup(clock, 'background'),
     ackDeadlines: new AckDeadlines(clock),
-    traces: new AppendTraces(clock),
+    traces: new AppendTraces(clock, start.disk),
     telemetry: openTelemetry(start, cluster),
     tasks,
     clock,

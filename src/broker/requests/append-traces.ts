@@ -6,6 +6,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { EventRing, type Timestamped } from '../../base/collections/event-ring.ts'
+import type { Disk } from '../../base/disk.ts'
 import type { Partition, PartitionAppendResult } from '../../cluster/partitions/partition.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 
@@ -28,10 +29,12 @@ const WAIT_MS = 10_000
 
 export class AppendTraces {
   readonly #clock: Clock
+  readonly #disk: Disk
   readonly #traces: EventRing<Trace>
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, disk: Disk) {
     this.#clock = clock
+    this.#disk = disk
     this.#traces = new EventRing(TRACES_MAX, clock)
   }
 
@@ -55,7 +58,7 @@ export class AppendTraces {
     // The producer may have sent a batch again that the log has had for some time.
     if (log.durableEnd > baseOffset || this.find(topicId, index, baseOffset, leaderEpoch)) return
     const times: Trace['times'] = { durableMs: {} }
-    const isSynced = log.settings.syncEveryRecords === 1
+    const isSynced = this.#disk.durability !== 'unsynced' && log.settings.syncEveryRecords === 1
     this.#traces.add({ topicId, partition: index, baseOffset, leaderEpoch, isSynced, times })
     const appendedAt = this.#clock.mono()
     const look = (): boolean => {

@@ -80,6 +80,18 @@ test('only a record of the console is timed, and its way is shown without a majo
     { brokers: 3 },
   ))
 
+test.each([
+  [undefined, true],
+  ['unsynced', false],
+])('on a disk whose durability is %s, a trace has isSynced: %s', (durability, isSynced) =>
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('orders')
+    Object.defineProperty(fixture.cluster.hosts.get(1)!.disk, 'durability', { value: durability })
+    await sendAsConsole(fixture, 1)
+    expect((await wayOf(fixture, 0)).trace).toMatchObject({ isSynced })
+  }),
+)
+
 test('a transaction is open, committed or aborted, also after an earlier one that stays open', () =>
   ConsoleFixture.play(
     async fixture => {
