@@ -95,5 +95,5 @@ test('if the build fails, the command says why and runs the sources, never an ol
   onTestFinished(() => cpSync(join(root, 'src/level.ts'), broken))
   const { stdout, stderr } = await version()
   expect(stdout).toMatch(/^fourth ts\nloggerhead /)
-  expect(stderr).toMatch(/the build failed: .*src\/level\.ts/s)
+  expect(stderr).toMatch(/the build failed, .*src\/level\.ts/s)
 })
