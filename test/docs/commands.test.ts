@@ -130,7 +130,7 @@ test("the README's program for kafkajs writes its record", async () => {
   const file = join(project, 'hello.mjs')
   writeFileSync(file, program!.replace(':9092', `:${ready.listeners[0]!.port}`))
   // The README runs it in the clone, where it finds kafkajs.
-  const typed = `(cd '${root}' && node --input-type=module < '${file}') && loggerhead consume greetings --exit`
+  const typed = `(cd '${root}' && node --input-type=module < '${file}') && loggerhead consume news --exit`
   expect(await run(typed, ready)).toEqual({ code: 0, output: expect.stringContaining('hello from kafkajs') })
   await stop(child)
 })
