@@ -111,7 +111,7 @@ Apache Kafka. Brokers store and report plain numbers, and other Kafka clients mu
 ## Misspelled settings
 
 An invalid value stops the broker from starting, with an error that shows the setting, its value, its source and the allowed values. Some wrong
-names do too, because ignoring them could leave the broker unprotected. These mistakes cause exit code 2 and a suggested correction:
+names do too: a broker that ignored \`LOGGERHEAD_S3_SECRET_KEY\` would serve S3 without a key. These mistakes cause exit code 2 and a suggested correction:
 
 - An unknown name that starts with \`loggerhead.\`, \`LOGGERHEAD_\` or a misspelling of either. This includes renamed and removed settings.
 - A near miss of one of Kafka's security settings, such as \`authorizer.class\` or \`KAFKA_SSL_CLIENT_AUHT\`, with or without a listener prefix.

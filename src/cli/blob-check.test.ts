@@ -56,9 +56,9 @@ test('check names the versions whose chunks the log lacks, and no deleted object
     batches.push(log.subarray(at, at + batchBytesOf(log, at)))
   writeFileSync(path, Buffer.concat(batches.filter(batch => !batch.includes('DOOMED'))))
   expect(await find()).toEqual([
-    'bucket uploads: the object "parts" lacks 1 of 3 chunks',
-    'bucket uploads: the object "plain" lacks 1 of 3 chunks',
-    `bucket uploads: the object "old" (version ${VersionId}) lacks 1 of 3 chunks`,
+    'bucket uploads: the object "parts" is missing 1 of 3 chunks',
+    'bucket uploads: the object "plain" is missing 1 of 3 chunks',
+    `bucket uploads: the object "old" (version ${VersionId}) is missing 1 of 3 chunks`,
   ])
 
   // No CRC covers the offset of a batch. The check of the log reports this damage.

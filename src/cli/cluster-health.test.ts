@@ -87,7 +87,8 @@ test('the warnings and the full disk of a node that is only a controller are rep
 
 test('a client that may not describe the cluster learns that it sees no warnings', () =>
   SimulatedCluster.play(
-    async ({ client }) => expect((await readHealth(client)).warnings.join()).toContain('not shown: log in'),
+    async ({ client }) =>
+      expect((await readHealth(client)).warnings.join()).toContain('not shown: authenticate'),
     {
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:admin',

@@ -253,7 +253,7 @@ test('no variable that the repository names stops the start', { tags: 'system' }
   const named = folders
     .flatMap(folder => listFiles(folder))
     // These files have typos, or the names of invented services.
-    .filter(path => !/\.(?:png|bin)$|setting-typos|^src\/.*\.test\.ts$|services\.md$|0129-/.test(path))
+    .filter(path => !/\.(?:png|bin)$|setting-typos|^src\/.*\.test\.ts$|services\.md$/.test(path))
     .flatMap(path => readFileSync(join(root, path), 'latin1').match(/\bLOGGERHEAD_\w*[A-Z\d]\b/g) ?? [])
   const unknown = [...new Set(named)].filter(variable =>
     / is not a setting| has been re/.test(problemsOf({ env: { [variable]: '1' } })),

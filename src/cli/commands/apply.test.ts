@@ -172,7 +172,7 @@ test('says so if the declared schema is not the latest version', { tags: 'system
   await write('order.avsc', record([]))
   expect(await apply(file)).toMatchObject({
     code: 0,
-    notes: [expect.stringMatching(/^cluster.yaml:1:\d+: .*version 1 of subject orders-value.*version 2/)],
+    notes: [expect.stringMatching(/^cluster.yaml:1:\d+: .*version 1 of subject orders-value.*latest is 2/)],
   })
 })
 

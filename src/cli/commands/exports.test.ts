@@ -119,6 +119,6 @@ test('errors name the value and the remedy, and leave no volume', async () => {
 
 test('the commands name the setting while a listener is missing, and the service stays unloaded', async () => {
   const { broker, cli } = await open({})
-  expect((await cli('volume list')).notes[0]).toMatch('start the broker with loggerhead.volumes.enable=true')
+  expect((await cli('volume list')).notes[0]).toMatch('start it with loggerhead.volumes.enable=true')
   expect(await broker.metrics()).not.toContain('loggerhead_volumes_')
 })

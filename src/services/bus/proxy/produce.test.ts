@@ -27,7 +27,7 @@ test('a bad body writes nothing, a bad partition fails only its record, and numb
   BusFixture.play(async fixture => {
     await fixture.console.createTopic('orders')
     const refused = await produce(fixture, 'binary', { records: [{ value: 'MQ==' }, { value: '!' }] })
-    expect(refused.json).toEqual({ error_code: 400, message: 'records.1.value must be in base64' })
+    expect(refused.json).toEqual({ error_code: 400, message: 'records.1.value must be base64-encoded' })
     expect((await produce(fixture, 'json', '{"records":[{"value":1}]} x')).status).toBe(400)
     expect((await produce(fixture, 'json', { records: Array(10_001).fill({}) })).status).toBe(413)
 

@@ -36,7 +36,7 @@ test('a holder keeps the volume while it is connected, and its goodbye frees it 
         'info volume-attached: a has attached db',
         'info volume-detached: a has detached db',
         'info volume-attached: b has attached db',
-        expect.stringContaining('warn volume-cache-suspect: b writes db'),
+        expect.stringContaining('warn volume-cache-suspect: b is writing to db'),
         'info volume-detached: b has detached db',
       ])
     },
