@@ -4,7 +4,11 @@ import { isWithin } from './test-names.ts'
 
 const passed: Outcome = { status: 'passed' }
 const failed: Outcome = { status: 'failed' }
-const skipped = (reason = 'no reason given'): Outcome => ({ status: 'skipped', reason: reason.trim() })
+/** Drops a leading marker in capitals, which is meant for the suite's own authors. */
+const skipped = (reason = 'no reason given'): Outcome => ({
+  status: 'skipped',
+  reason: reason.trim().replace(/^[A-Z]+: /, ''),
+})
 
 /** Parses the output of `-test.v`. A test that began and never ended has hung or panicked, so it fails. */
 export const parseGo: Parser = (test, output, exitCode) => {
