@@ -28,8 +28,9 @@ test('the introductory pages name only settings that exist', () => {
     .map(name => read(`${name}.md`))
     .join('')
   const known = pages.get('docs/reference/configuration.md')!
-  const settings = text.match(/(?<=`)(?:log|loggerhead|num|advertised)\.[a-z.]*[a-z](?=[`=])/g)!
-  expect(settings.filter(name => !known.includes(`\`${name}\``))).toEqual([])
+  const settings = text.match(/(?<=`)(?:log|loggerhead|auto|num|advertised)\.[a-z.]+(?=[`=])/g)!
+  // That one is a setting of consumers.
+  expect(settings.filter(name => !known.includes(`\`${name}\``))).toEqual(['auto.offset.reset'])
 })
 
 test('every page is listed in the index of its folder, or else in docs/README.md', () => {
