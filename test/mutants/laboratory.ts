@@ -159,7 +159,10 @@ const testsByFolder = {
   'src/storage/log/producers/': ['src/storage/log/producers'],
   'src/storage/log/recovery/recovery.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/storage/log/retention.ts': TIERS,
-  'src/storage/log/log-segment.ts': ['src/storage/directory/log-cleaner.test.ts'],
+  'src/storage/log/log-segment.ts': [
+    'src/storage/directory/log-cleaner.test.ts',
+    'src/storage/log/retention.test.ts',
+  ],
   'src/storage/log/': [
     'src/storage/log/truncation.test.ts',
     'src/storage/log/restart.test.ts',

@@ -76,4 +76,10 @@ export const repairMutants: readonly Mutant[] = [
     text: 'guard.endOffset ?? Infinity',
     instead: 'Infinity',
   },
+  {
+    breaks: 'retention judges a truncated segment by the timestamps that are left',
+    file: 'src/storage/log/log-segment.ts',
+    text: 'if (this.#lostEnd) throw this.#lostEnd',
+    instead: '',
+  },
 ]

@@ -33,6 +33,7 @@ import { CleaningStoppedError, NoRoomError, type RewriteOptions } from '../log/c
 import type { LogEnvironment } from '../log/log-environment.ts'
 import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
+import { readLargestTimestamp } from '../log/retention.ts'
 import type { LogDirectory } from './log-directory.ts'
 
 export interface LogCleanerOptions {
@@ -312,12 +313,13 @@ export class LogCleaner {
       firstTimestamp: number
     }[] = []
     for (const segment of sealed) {
+      const isKnownDamaged = log.damagedSegments.has(segment)
+      const timestamp = needsTimes && !isKnownDamaged ? await readLargestTimestamp(log, segment) : undefined
       const isWhole = !log.damagedSegments.has(segment)
       segments.push({
         baseOffset: segment.baseOffset,
         bytes: segment.sizeBytes,
-        largestTimestamp:
-          needsTimes && isWhole ? now - ageOf((await segment.largestTimestamp()).timestamp) : -1,
+        largestTimestamp: timestamp === undefined ? -1 : now - ageOf(timestamp),
         firstTimestamp: needsFirstTimes && isWhole ? await this.#firstTimestampOf(log, segment) : -1,
       })
     }

@@ -102,7 +102,7 @@ export class RetentionEnforcer {
     const { startOffset } = await findExpiredSegments(log, ageAtRound, firstSeen, this.#options.tierOf?.(log))
     const oldest = findSegmentAt(log.segments, startOffset)
     const isKept = oldest !== undefined && startOffset < log.endOffset && log.settings.isDeleted
-    const leftMs = isKept ? await timeToExpiry(oldest, log.settings, time.ageOf, firstSeen) : Infinity
+    const leftMs = isKept ? await timeToExpiry(log, oldest, time.ageOf, firstSeen) : Infinity
     const expiresInMs = leftMs < Number.MAX_SAFE_INTEGER ? Math.round(leftMs) : null
     return { nextStartOffset: startOffset, expiresInMs, nextRoundInMs }
   }

@@ -8,6 +8,8 @@
  * - A sealed segment gets no more appends. Its indexes are loaded when they are first needed. If an index
  *   file is missing or wrong, both indexes are rebuilt from the batches.
  * - If damage prevents this, the segment has no index files and no timestamps until it is patched.
+ * - A sealed segment reports its largest timestamp only if its batches reach the next segment. Otherwise,
+ *   retention and searches would pass over the lost records, which other replicas may still have.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'
@@ -90,6 +92,8 @@ export class LogSegment {
   #loading: Promise<void> | undefined
   /** The damage that has kept the indexes from being built. */
   #indexDamage: CorruptionError | undefined
+  /** Set if the batches are known to end before the next segment begins. */
+  #lostEnd: CorruptionError | undefined
   #bytesSinceEntry = 0
   /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
   #indexedBytes = -Infinity
@@ -217,16 +221,19 @@ export class LogSegment {
 
   /**
    * Returns the largest timestamp and its offset. Reads them from the time index if they are not in memory.
+   * Throws a CorruptionError if damage hides some of the timestamps.
    */
   async largestTimestamp(): Promise<{ timestamp: number; offset: number }> {
     if (this.#indexDamage) throw this.#indexDamage
-    if (!this.#knowsTimes && this.sizeBytes > 0) await this.#learnTimes()
+    if (this.sizeBytes === 0) this.#lostEnd = await this.#findLostEnd(this.baseOffset)
+    else if (!this.#knowsTimes) await this.#learnTimes()
+    if (this.#lostEnd) throw this.#lostEnd
     return { timestamp: this.maxTimestamp, offset: this.maxTimestampOffset }
   }
 
   /**
-   * Reads the largest timestamp from the last entry of the time index. Does not load the whole index, because
-   * retention calls this for all old segments.
+   * Reads the largest timestamp from the last entry of the time index. Does not keep the indexes in memory,
+   * because retention calls this for all old segments.
    */
   async #learnTimes(): Promise<void> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
@@ -238,36 +245,51 @@ export class LogSegment {
       if (!this.#times) await this.#load()
       last = this.#times!.last
     }
-    if (!last || !(await this.#isTrue(last, this.sizeBytes))) {
-      await this.restoreIndexes('the time index does not end with the time of a batch')
-      return
-    }
+    const offsets = this.#offsets ?? (await this.#readOffsetIndex())
+    if (
+      !last ||
+      !offsets ||
+      !(await isTimeEntryValid(this, last, offsets.lookup(last.offset), this.sizeBytes))
+    )
+      return this.restoreIndexes('the time index does not end with the time of a batch')
+    if (!(await this.#reachesEnd(offsets.lastPosition)))
+      return this.restoreIndexes('the index does not lead to the end of the segment')
     this.maxTimestamp = last.timestamp
     this.maxTimestampOffset = last.offset
     this.#knowsTimes = true
   }
 
-  async #isTrue(entry: { timestamp: number; offset: number }, until: number): Promise<boolean> {
-    const from = this.#offsets
-      ? this.#offsets.lookup(entry.offset)
-      : await this.#indexedPosition(entry.offset)
-    return from !== undefined && isTimeEntryValid(this, entry, from, until)
-  }
-
-  /**
-   * Returns the position at which the search for an offset must begin. Reads the index file for this, but
-   * does not keep the index in memory. Returns undefined if the file is missing or damaged.
-   */
-  async #indexedPosition(offset: number): Promise<number | undefined> {
+  /** Returns undefined if the file is missing or damaged. */
+  async #readOffsetIndex(): Promise<OffsetIndex | undefined> {
     const file = this.file('.index')
     const bytes = await readIfExists(this.#environment.disk, file)
     try {
       const { baseOffset, sizeBytes: logBytes } = this
-      return bytes && OffsetIndex.parse(bytes, { baseOffset, logBytes, file }).lookup(offset)
+      return bytes && OffsetIndex.parse(bytes, { baseOffset, logBytes, file })
     } catch (error) {
       if (error instanceof CorruptionError) return undefined
       throw error
     }
+  }
+
+  /** Returns whether the batches from `position` on lead to the next segment. */
+  async #reachesEnd(position: number): Promise<boolean> {
+    let offset = this.baseOffset
+    try {
+      for await (const { buffer, at } of this.batches(position, this.sizeBytes, REBUILD_BYTES))
+        offset = lastOffsetOf(buffer, at) + 1
+    } catch (error) {
+      if (error instanceof CorruptionError) return false
+      throw error
+    }
+    return !(await this.#findLostEnd(offset))
+  }
+
+  /** Returns an error if the segment is sealed, and its batches must not end at `offset`. */
+  async #findLostEnd(offset: number): Promise<CorruptionError | undefined> {
+    const { endOffset = offset } = this
+    if (offset >= endOffset || (await this.expectedEnd(offset)) >= endOffset) return undefined
+    return new CorruptionError(this.path, this.sizeBytes, `offsets ${offset} to ${endOffset - 1} are missing`)
   }
 
   /**
@@ -462,6 +484,7 @@ export class LogSegment {
    */
   truncate(offset: number, sizeBytes: number, times: SegmentTimes): void {
     this.#truncations++
+    this.#lostEnd = undefined
     this.#indexedBytes = -Infinity
     this.#offsets?.truncateTo(offset)
     this.#times?.truncateTo(offset)
@@ -532,6 +555,7 @@ export class LogSegment {
       fresh.indexBatch(buffer, at, position, this.#environment.indexIntervalBytes)
       offset = lastOffsetOf(buffer, at) + 1
     }
+    this.#lostEnd = end ? undefined : await this.#findLostEnd(offset)
     this.#indexDamage = undefined
     this.#offsets = fresh.#offsets
     this.#times = fresh.#times
@@ -561,13 +585,14 @@ export class LogSegment {
    * Throws if damage keeps the indexes from being built.
    */
   async loadIndexesUpTo(endOffset: number, position: number): Promise<boolean> {
+    this.#lostEnd = undefined
     if (position === 0) {
       this.startIndexes()
       return true
     }
     await this.#loadOnce({ endOffset, position })
     const { last } = this.#times!
-    if (last && !(await this.#isTrue(last, position)))
+    if (last && !(await isTimeEntryValid(this, last, this.#offsets!.lookup(last.offset), position)))
       await this.restoreIndexes('the time index does not end with the time of a batch', {
         endOffset,
         position,

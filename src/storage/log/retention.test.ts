@@ -1,16 +1,19 @@
 /**
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { type Damage, damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
 import {
   append,
+  cleanerOf,
   FOLDER,
   type OneLog,
   openHourly,
   openOneLog,
+  readAll,
   rollWith,
 } from '../../../test/support/fixtures/one-log.ts'
-import { readWhole } from '../../base/disk.ts'
+import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { findExpiredSegments } from './retention.ts'
 import { segmentName } from './segment-names.ts'
@@ -111,3 +114,58 @@ test.each(['sealed', 'active'])(
     }
   },
 )
+
+/** Opens a log with the segments 0, 1 and 3. Only its first two records are old. Segment 1 is damaged. */
+async function openDamaged(damage: Damage): Promise<OneLog> {
+  const settings = { retentionMs: 2 * HOUR }
+  const whole = await openHourly(settings, 2)
+  whole.clock.freeze(3 * HOUR)
+  await append(whole, [{ key: 'k', value: 'young' }])
+  await rollWith(whole)
+  await whole.close()
+  await damageFile(whole.disk, `${FOLDER}/${segmentName(1, '.log')}`, damage)
+  return openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+}
+
+describe.each(damages)('if a segment with a young last record is %s,', damage => {
+  test.each(['before', 'after'])('retention reports it and keeps its offsets, %s a read', async when => {
+    const one = await openDamaged(damage)
+    if (when === 'after') await readAll(one.log).catch(() => {})
+    // A missing file is damage to the segment before it, whose end no longer matches.
+    const kept = damage === 'deleted' ? 0 : 1
+    expect(await expired(one)).toEqual({ startOffset: kept, needsRoll: false })
+    expect(Array.from(one.log.damagedSegments, ({ baseOffset }) => baseOffset)).toEqual([kept])
+  })
+
+  test('a search for the timestamp of that record fails instead of skipping it', async () => {
+    const { log, clock } = await openDamaged(damage)
+    await expect(findOffsetAtTimestamp(log, clock.wall(), log.committedEnd)).rejects.toThrow(CorruptionError)
+  })
+
+  test('it expires when it has been unrepaired for retention.ms', async () => {
+    const { log, clock } = await openDamaged(damage)
+    const firstSeen = clock.wall()
+    clock.freeze(2 * HOUR + 1)
+    const ageOf = (timestampMs: number) => clock.wall() - timestampMs
+    expect(await findExpiredSegments(log, ageOf, () => firstSeen)).toEqual({
+      startOffset: 4,
+      needsRoll: true,
+    })
+  })
+})
+
+test.each([
+  ['expires at once if compaction has emptied it', 'k', 1],
+  ['stays if its file was emptied', 'other', 0],
+])('a young compacted segment %s', async (_, laterKey, startOffset) => {
+  const settings = { retentionMs: HOUR, isCompacted: true, segmentBytes: 100, minCleanableDirtyRatio: 0 }
+  const whole = await openOneLog(settings)
+  await append(whole, [{ key: 'k', value: 'v' }])
+  await rollWith(whole, { key: laterKey, value: 'v' })
+  await rollWith(whole)
+  await cleanerOf(whole).run()
+  await whole.close()
+  await damageFile(whole.disk, `${FOLDER}/${segmentName(0, '.log')}`, 'emptied')
+  const one = await openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+  expect(await expired(one)).toEqual({ startOffset, needsRoll: false })
+})

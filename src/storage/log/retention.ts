@@ -6,9 +6,13 @@
  * policy `delete`. The active segment can expire too. In this case, the log starts a new segment before the
  * old one is removed.
  *
+ * If damage hides a segment's timestamps, its age counts from when retention first saw it. This leaves time
+ * for a repair, and still frees the disk if there is none.
+ *
  * A tiered log has its local limits instead, whatever its policy, and keeps what is not in the bucket.
  */
 import type { AgeOf } from '../../base/retention-clock.ts'
+import { isStorageDamage } from './damaged-segments.ts'
 import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
@@ -73,11 +77,12 @@ async function findExpiredBelow(
     const isActive = i === segments.length - 1
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
     const isSurplus = surplus >= segment.sizeBytes
-    const isEmpty = segment.sizeBytes === 0 // compaction removed all records of the segment
+    // Compaction has removed all its records, unless the file has lost them.
+    const isEmpty = segment.sizeBytes === 0 && (await readLargestTimestamp(log, segment)) !== undefined
     // What was compacted before tiering began may lack the tombstone of a value that the bucket has.
     const isCleaned = log.settings.tier !== undefined && segment.baseOffset < log.cleanedTo
     const goesAtOnce = isEmpty || isSurplus || isCleaned
-    if (!goesAtOnce && (await timeToExpiry(segment, log.settings, ageOf, firstSeen)) >= 0) break
+    if (!goesAtOnce && (await timeToExpiry(log, segment, ageOf, firstSeen)) >= 0) break
     if (segment.isDeleted) return { startOffset: log.startOffset, needsRoll: false } // the log began again
     surplus -= segment.sizeBytes
     const endOffset = segments[i + 1]?.baseOffset ?? log.endOffset
@@ -135,15 +140,30 @@ function surplusBytes(sizeBytes: number, retentionBytes: number): number {
 
 /** Returns the time until a segment is too old. It is negative afterwards, and infinite without a limit. */
 export async function timeToExpiry(
+  log: PartitionLog,
   segment: LogSegment,
-  settings: LogSettings,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
 ): Promise<number> {
+  const { settings } = log
   const { retentionMs } = settings.tier?.local ?? settings
   if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
-  const { timestamp } = await segment.largestTimestamp()
+  const timestamp = (await readLargestTimestamp(log, segment)) ?? -1
   // In a tiered log, a timestamp in the future must not keep this segment and all later ones on the disk.
   const isCredible = timestamp >= 0 && !(settings.tier && ageOf(timestamp) < 0)
   return retentionMs - ageOf(isCredible ? timestamp : firstSeen(segment))
+}
+
+/** Returns a segment's largest timestamp, or -1 if it has none. Reports damage, and then returns undefined. */
+export async function readLargestTimestamp(
+  log: PartitionLog,
+  segment: LogSegment,
+): Promise<number | undefined> {
+  try {
+    return (await segment.largestTimestamp()).timestamp
+  } catch (error) {
+    if (!isStorageDamage(error)) throw error
+    log.damagedSegments.add(segment)
+    return undefined
+  }
 }

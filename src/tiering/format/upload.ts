@@ -20,6 +20,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { readLargestTimestamp } from '../../storage/log/retention.ts'
 import { segmentsFrom } from '../../storage/log/segment-search.ts'
 import type { ManifestTransaction } from './manifest.ts'
 import type { ManifestBuilder } from './manifest-builder.ts'
@@ -88,7 +89,7 @@ export async function copyLagLimit(log: PartitionLog, offset: number, ageOf: Age
     bytesAfter -= segment.sizeBytes
     const endOffset = segments[slot + 1]?.baseOffset ?? log.endOffset
     if (endOffset <= offset || bytesAfter >= lag.bytes) continue
-    const ageMs = ageOf((await segment.largestTimestamp()).timestamp)
+    const ageMs = ageOf((await readLargestTimestamp(log, segment)) ?? -1)
     // A timestamp in the future must not hold back this segment and all later ones.
     if (ageMs < lag.ms && ageMs > -CLOCK_SKEW_MS) return segment.baseOffset
   }
