@@ -127,7 +127,10 @@ class GroupSession {
     const { reading } = this.#consumption
     // On a shared connection, heartbeats and commits would time out behind a fetch with a long wait.
     const own = reading.maxWaitMs === undefined ? undefined : this.#client.clone()
-    this.#reader = new PartitionFetcher(own ?? this.#client, positions, reading)
+    this.#reader = new PartitionFetcher(own ?? this.#client, positions, {
+      ...reading,
+      ownsClient: own !== undefined,
+    })
     // The group may have started to rebalance while the start offsets were being looked up.
     if (this.#isRebalancing || this.#isOver) return
     // A timer commits, because the next batch may never come.
