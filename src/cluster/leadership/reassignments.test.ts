@@ -255,3 +255,35 @@ test('a new replica has the settings that the topic got while its log was being 
       expect(partitions.find(name, 0)!.rules.batchBytesMax, name).toBe(5000)
     }
   }))
+
+test.each(['before', 'during'])(
+  'an idle partition moves although its successor has lost sight of the leader %s a hand-over',
+  when =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[1, 2]])
+      await cluster.until(() => on(cluster, 2)?.replica.leaderId === 1)
+      await cluster.pause(2_000)
+      const [leader, successor] = [on(cluster, 1)!.replica, on(cluster, 2)!.replica]
+      if (when === 'before') successor.loseLeader()
+      else {
+        // A busy broker resumes and tries again in one turn. Its claim then says that it does not serve.
+        leader.keepLeading()
+        leader.transferLeadership(2)
+        await cluster.pause(500)
+        if (leader.isLeader) leader.keepLeading()
+      }
+      await move(cluster, [2])
+      await cluster.until(() => nodes(cluster).join() === '2', 5_000)
+    }),
+)
+
+test('a follower knows its leader again after a hand-over has failed', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1, 2]])
+    await cluster.until(() => on(cluster, 2)?.replica.leaderId === 1)
+    await cluster.pause(2_000)
+    on(cluster, 2)!.replica.loseLeader()
+    on(cluster, 1)!.replica.keepLeading()
+    await cluster.pause(1_000)
+    expect(on(cluster, 2)!.replica.leaderId).toBe(1)
+  }))

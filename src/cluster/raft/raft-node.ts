@@ -220,7 +220,9 @@ export class RaftNode {
   transferTo(successor: ReplicaId): RaftOutput | null {
     if (!this.#leadership || !this.voters.members.includes(successor)) return null
     this.#leadership.successor = successor
-    this.#transferIfReady()
+    // Followers may have taken the hand-over for a resignation, and an idle group sends nothing else.
+    if (successor === this.id) this.#probeAll(this.#leadership)
+    else this.#transferIfReady()
     return this.#takeOutput()
   }
 
@@ -410,8 +412,9 @@ export class RaftNode {
     this.#probeAll(this.#leadership)
   }
 
-  #handleTimeoutNow({ from, term }: TimeoutNow): void {
-    if (term !== this.term || from !== this.#leader || !this.voters.members.includes(this.id)) return
+  /** Only the leader of the term sends this, so it counts even if this replica has lost sight of that leader. */
+  #handleTimeoutNow({ term }: TimeoutNow): void {
+    if (term !== this.term || !this.voters.members.includes(this.id)) return
     this.#leader = null
     this.#ask({ isPreVote: false, isTransfer: true })
   }

@@ -209,7 +209,7 @@ export class Replicas implements ReplicaNetwork {
         const followers = inSync.filter(id => id !== own)
         const able = followers.filter(id => this.canServe(replica.identity, id))
         const others = able.length > 0 ? able : followers
-        // A successor ignores the request if it has not heard of this leader yet, so the request is repeated.
+        // A successor ignores the request if it does not know this term yet, so the request is repeated.
         const successor = others.find(id => id === last) ?? others[index % others.length]!
         handed.set(replica, { term, successor })
         replica.transferLeadership(successor)
