@@ -472,6 +472,21 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       expect(await Promise.race([next, cluster.pause(100)])).toMatchObject({ done: true })
     }))
 
+  test('a fetcher with its own client does not wait for its held fetches to find the new leader', () =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [[3, 1, 2]])
+      await cluster.createTopic('idle', [[1], [2]])
+      const idle = [0, 1].map(partition => ({ topic: 'idle', partition, offset: 0 }))
+      const positions = [{ topic: 't', partition: 0, offset: 0 }, ...idle]
+      const options = { maxWaitMs: 60_000, ownsClient: true }
+      const next = new PartitionFetcher(cluster.client.clone(), positions, options).batches().next()
+      await cluster.pause(700)
+      silence(cluster, 3)
+      await cluster.pause(10_000)
+      await cluster.produce('t', ['a'])
+      expect(await Promise.race([next, cluster.pause(75_000)])).toMatchObject({ value: { nextOffset: 1 } })
+    }))
+
   test('a fetcher reads from the leaders if it cannot reach the follower in its rack', () => {
     const settings = (nodeId: number) => ({
       'broker.rack': `rack-${nodeId}`,

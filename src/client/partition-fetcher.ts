@@ -347,6 +347,7 @@ export class PartitionFetcher {
    */
   async #recover(error: Error, source: number, asked: readonly Progress[]): Promise<void> {
     if (this.#isStopped) return
+    this.#endPending()
     const mayRetry = await this.#waitForRetry(error, source)
     if (this.#isStopped) return
     if (!mayRetry) throw error
@@ -356,7 +357,6 @@ export class PartitionFetcher {
       for (const one of this.#progress.values()) one.replica = -1
     }
     for (const one of asked) one.replica = -1
-    this.#endPending()
     if (!(error instanceof ConnectionError)) await this.#updateLeaders()
     else await this.#updateLeaders().catch(() => {})
   }
