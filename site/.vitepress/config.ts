@@ -1,13 +1,7 @@
 /** Configures VitePress to render the repository's Markdown as GitHub does, with the same anchors. */
 import { defineConfig } from 'vitepress'
+import { anchorOf } from '../anchor.ts'
 import { sidebar } from '../pages.ts'
-
-/** Returns the anchor that GitHub gives a heading. */
-const slugify = (heading: string) =>
-  heading
-    .toLowerCase()
-    .replace(/[^\w\- ]/g, '')
-    .replaceAll(' ', '-')
 
 export default defineConfig({
   title: 'Loggerhead',
@@ -23,7 +17,7 @@ export default defineConfig({
   markdown: {
     html: false,
     attrs: { disable: true },
-    anchor: { slugify },
+    anchor: { slugify: anchorOf },
     languageAlias: { mjs: 'js', env: 'dotenv' },
     config(markdown) {
       const { rules } = markdown.renderer

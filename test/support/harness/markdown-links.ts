@@ -1,6 +1,7 @@
 /** Checks the relative links of Markdown pages, in the repository or in an installed package. */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { anchorOf } from '../../../site/anchor.ts'
 
 /** Returns `PAGE: LINK` for each link whose file or heading is missing. Pages are relative to `folder`. */
 export function findDeadLinks(folder: string, pages: readonly string[]): string[] {
@@ -20,10 +21,5 @@ export function findDeadLinks(folder: string, pages: readonly string[]): string[
 /** Returns the anchors that GitHub derives from the headings of a page. */
 function anchorsOf(page: string): string[] {
   const prose = page.replace(/^ *```.*?^ *```/gms, '')
-  return Array.from(prose.matchAll(/^#+ (.*)$/gm), ([, heading]) =>
-    heading!
-      .toLowerCase()
-      .replace(/[^\w\- ]/g, '')
-      .replaceAll(' ', '-'),
-  )
+  return Array.from(prose.matchAll(/^#+ (.*)$/gm), ([, heading]) => anchorOf(heading!))
 }
