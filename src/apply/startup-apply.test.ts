@@ -92,7 +92,7 @@ test('a broker is ready once it has the topics of the file and of KAFKA_CREATE_T
     '007',
     'orders-value',
   ])
-  expect(broker.text()).not.toMatch(/hunter2|KAFKA_CREATE_TOPICS.*(unknown|no effect)/)
+  expect(broker.text()).not.toMatch(/hunter2|unknown|no effect/)
 })
 
 test('a topic that the cluster refuses stops a first start, and is only a warning later', async () => {

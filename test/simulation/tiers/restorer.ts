@@ -201,7 +201,7 @@ export class Restorer {
   async #restoreFromBucket(client: KafkaClient): Promise<string[]> {
     const [source, target] = [this.#bucket.open(), this.#bucket.open()]
     const { problems } = await restoreCluster({ client, source, target, configs: UNLIMITED })
-    return problems.filter(text => !/switched|recreated/.test(text))
+    return problems
   }
 
   async #findFault(client: KafkaClient, seen: Witnessed): Promise<string | undefined> {
