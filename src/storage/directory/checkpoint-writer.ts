@@ -81,7 +81,10 @@ type LogFiles = Required<
     'segment' | 'position' | 'endOffset' | 'startOffset' | 'hasFolder' | 'snapshotOffset' | 'cleanedTo'
   >
 > &
-  Pick<ReplicaCheckpoint, 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot' | 'earlierBatches'>
+  Pick<
+    ReplicaCheckpoint,
+    'maxTimestamp' | 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot' | 'earlierBatches'
+  >
 
 /** A producer snapshot that the next checkpoint does not need. */
 interface Snapshot {
@@ -382,6 +385,8 @@ export class CheckpointWriter {
     const { committedPlace: place, durablePlace, startOffset, active, cleanedTo, restart } = log
     // The log is beginning again. It has no records yet, and its old files are being removed.
     if (restart) return { ...beginningAt(startOffset), hasFolder: log.hasFolder, restart }
+    const { max = -1, maxOffset = -1 } = active?.times ?? {}
+    const maxTimestamp = place.segment <= maxOffset && maxOffset < place.endOffset ? max : undefined
     const snapshot = log.producers.producerCount > 0 ? log.producers.snapshotAt(place.endOffset) : undefined
     const rows = snapshot && log.producers.earlierBatchesAt(place.endOffset)
     const earlierBatches = rows?.length ? rows : undefined
@@ -409,7 +414,7 @@ export class CheckpointWriter {
     const summaries = log.aborted.summariesAt(place)
     const aborted = summaries.length > 0 ? summaries : undefined
     const { hasFolder } = log
-    const files = { ...place, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
+    const files = { ...place, maxTimestamp, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
     return { ...files, inlineSnapshot, earlierBatches, aborted, isUnread: undefined, restart: undefined }
   }
 

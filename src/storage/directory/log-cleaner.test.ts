@@ -522,3 +522,16 @@ test('a truncation does not wait for the rest of a round, nor for a rest as long
   await cleaner.run()
   expect(one.log.cleanedTo).toBe(6)
 })
+
+test('a log is still compacted after retention has removed a segment during the planning', async () => {
+  const settings = { isCompacted: true, minCompactionLagMs: 1 }
+  const whole = await openOneLog(settings)
+  await append(whole, [{ key: 'k', value: 'v' }])
+  for (let i = 0; i < 3; i++) await rollWith(whole)
+  await whole.close()
+  const one = await openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+  const cleaner = cleanerOf(one)
+  await one.log.segments[0]!.retire()
+  await cleaner.run()
+  expect(cleaner.counters.uncleanable).toBe(0)
+})

@@ -31,7 +31,7 @@ import {
 import { OffsetMap } from '../log/compaction/offset-map.ts'
 import { CleaningStoppedError, NoRoomError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
 import type { LogEnvironment } from '../log/log-environment.ts'
-import type { LogSegment } from '../log/log-segment.ts'
+import { type LogSegment, SegmentGoneError } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { readLargestTimestamp } from '../log/retention.ts'
 import type { LogDirectory } from './log-directory.ts'
@@ -400,7 +400,9 @@ export class LogCleaner {
   }
 
   #report(log: PartitionLog, directory: LogDirectory, error: unknown): undefined {
-    const isExpected = error instanceof CleaningStoppedError || log.isClosed || this.#isClosed
+    // Retention may remove a segment while a round is planned.
+    const isOvertaken = error instanceof CleaningStoppedError || error instanceof SegmentGoneError
+    const isExpected = isOvertaken || log.isClosed || this.#isClosed
     if (isExpected || directory.isOffline) return
     this.#task?.countFailure()
     const damaged = log.damagedSegments.report(error)

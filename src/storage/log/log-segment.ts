@@ -66,6 +66,8 @@ interface SegmentEnd {
 export class LogSegment {
   readonly baseOffset: number
   readonly path: string
+  /** Wall clock time at which this process opened or created the segment. */
+  readonly openedAtMs: number
   readonly #folder: string
   readonly #environment: LogEnvironment
   sizeBytes = 0
@@ -92,8 +94,9 @@ export class LogSegment {
   #loading: Promise<void> | undefined
   /** The damage that has kept the indexes from being built. */
   #indexDamage: CorruptionError | undefined
-  /** Set if the batches are known to end before the next segment begins. */
-  #lostEnd: CorruptionError | undefined
+  /** The damage that hides timestamps, although the indexes may still lead to the other batches. */
+  #timesDamage: CorruptionError | undefined
+  #learning: Promise<void> | undefined
   #bytesSinceEntry = 0
   /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
   #indexedBytes = -Infinity
@@ -123,6 +126,7 @@ export class LogSegment {
     this.#folder = folder
     this.baseOffset = baseOffset
     this.path = this.file('.log')
+    this.openedAtMs = environment.clock.wall()
   }
 
   /** Creates a new, empty segment. */
@@ -142,9 +146,9 @@ export class LogSegment {
     this.#times = times
   }
 
-  /** True if damage has kept the indexes from being built. Records can then be found only by their offset. */
+  /** True if damage has left the indexes incomplete. Records can then be found only by their offset. */
   get lacksIndexes(): boolean {
-    return this.#indexDamage !== undefined
+    return (this.#indexDamage ?? this.#timesDamage) !== undefined
   }
 
   /** Returns the first indexed offset from `offset` on. Undefined if the index in memory has none. */
@@ -225,17 +229,30 @@ export class LogSegment {
    */
   async largestTimestamp(): Promise<{ timestamp: number; offset: number }> {
     if (this.#indexDamage) throw this.#indexDamage
-    if (this.sizeBytes === 0) this.#lostEnd = await this.#findLostEnd(this.baseOffset)
-    else if (!this.#knowsTimes) await this.#learnTimes()
-    if (this.#lostEnd) throw this.#lostEnd
+    if (this.sizeBytes === 0) this.#timesDamage = await this.#findLostEnd(this.baseOffset)
+    else if (!this.#knowsTimes && !this.#timesDamage) await this.#learnTimes()
+    if (this.#timesDamage) throw this.#timesDamage
     return { timestamp: this.maxTimestamp, offset: this.maxTimestampOffset }
+  }
+
+  /** Remembers a failure, so that clients cannot make the broker read a damaged segment again and again. */
+  #learnTimes(): Promise<void> {
+    this.#learning ??= this.#learnTimesOnce()
+      .catch(error => {
+        if (error instanceof CorruptionError) this.#timesDamage = error
+        throw error
+      })
+      .finally(() => {
+        this.#learning = undefined
+      })
+    return this.#learning
   }
 
   /**
    * Reads the largest timestamp from the last entry of the time index. Does not keep the indexes in memory,
    * because retention calls this for all old segments.
    */
-  async #learnTimes(): Promise<void> {
+  async #learnTimesOnce(): Promise<void> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
     const path = this.file('.timeindex')
     let last = this.#times
@@ -246,14 +263,8 @@ export class LogSegment {
       last = this.#times!.last
     }
     const offsets = this.#offsets ?? (await this.#readOffsetIndex())
-    if (
-      !last ||
-      !offsets ||
-      !(await isTimeEntryValid(this, last, offsets.lookup(last.offset), this.sizeBytes))
-    )
-      return this.restoreIndexes('the time index does not end with the time of a batch')
-    if (!(await this.#reachesEnd(offsets.lastPosition)))
-      return this.restoreIndexes('the index does not lead to the end of the segment')
+    if (!last || !offsets || !(await this.#isLargest(last, offsets.lookup(last.offset))))
+      return this.restoreIndexes('the time index does not end with the largest time of the segment')
     this.maxTimestamp = last.timestamp
     this.maxTimestampOffset = last.offset
     this.#knowsTimes = true
@@ -272,14 +283,20 @@ export class LogSegment {
     }
   }
 
-  /** Returns whether the batches from `position` on lead to the next segment. */
-  async #reachesEnd(position: number): Promise<boolean> {
+  /**
+   * Returns whether an entry of the time index is right, and the batches after it are no newer and lead to the
+   * next segment. Either file may have lost its end. Timestamps usually ascend, so few batches are read.
+   */
+  async #isLargest(entry: { timestamp: number; offset: number }, position: number): Promise<boolean> {
+    if (!(await isTimeEntryValid(this, entry, position, this.sizeBytes))) return false
     let offset = this.baseOffset
     try {
-      for await (const { buffer, at } of this.batches(position, this.sizeBytes, REBUILD_BYTES))
+      for await (const { buffer, at } of this.batches(position, this.sizeBytes, REBUILD_BYTES)) {
+        if (maxTimestampOf(buffer, at) > entry.timestamp) return false
         offset = lastOffsetOf(buffer, at) + 1
+      }
     } catch (error) {
-      if (error instanceof CorruptionError) return false
+      if (error instanceof CorruptionError || error instanceof KafkaError) return false
       throw error
     }
     return !(await this.#findLostEnd(offset))
@@ -484,7 +501,7 @@ export class LogSegment {
    */
   truncate(offset: number, sizeBytes: number, times: SegmentTimes): void {
     this.#truncations++
-    this.#lostEnd = undefined
+    this.#timesDamage = undefined
     this.#indexedBytes = -Infinity
     this.#offsets?.truncateTo(offset)
     this.#times?.truncateTo(offset)
@@ -555,7 +572,7 @@ export class LogSegment {
       fresh.indexBatch(buffer, at, position, this.#environment.indexIntervalBytes)
       offset = lastOffsetOf(buffer, at) + 1
     }
-    this.#lostEnd = end ? undefined : await this.#findLostEnd(offset)
+    this.#timesDamage = end ? undefined : await this.#findLostEnd(offset)
     this.#indexDamage = undefined
     this.#offsets = fresh.#offsets
     this.#times = fresh.#times
@@ -582,10 +599,11 @@ export class LogSegment {
   /**
    * Loads the indexes of the active segment, so that appends can continue at `position`. Removes the index
    * entries of batches at `position` or later. Resolves with false if one of the last batches is damaged.
-   * Throws if damage keeps the indexes from being built.
+   * Throws if damage keeps the indexes from being built. `knownTimestamp` is that of one of the batches, and
+   * reveals a time index that has lost its end.
    */
-  async loadIndexesUpTo(endOffset: number, position: number): Promise<boolean> {
-    this.#lostEnd = undefined
+  async loadIndexesUpTo(endOffset: number, position: number, knownTimestamp = -1): Promise<boolean> {
+    this.#timesDamage = undefined
     if (position === 0) {
       this.startIndexes()
       return true
@@ -621,6 +639,11 @@ export class LogSegment {
         this.maxTimestampOffset = Math.max(this.#times!.lastOffset, Math.min(next, endOffset) - 1)
       }
     }
+    if (isWhole && this.maxTimestamp < knownTimestamp)
+      await this.restoreIndexes('the time index lacks the largest time of the segment', {
+        endOffset,
+        position,
+      })
     this.firstTimestamp = maxTimestampOf(await this.read(0, BATCH_HEADER_BYTES), 0)
     this.#bytesSinceEntry = position - this.#offsets!.lastPosition
     this.#knowsTimes = true
@@ -628,9 +651,9 @@ export class LogSegment {
   }
 
   /** Works like `loadIndexesUpTo`, but goes on without indexes if damage keeps them from being built. */
-  async loadIndexesDespiteDamage(endOffset: number, position: number): Promise<boolean> {
+  async loadIndexesDespiteDamage(endOffset: number, position: number, knownTimestamp = -1): Promise<boolean> {
     try {
-      return await this.loadIndexesUpTo(endOffset, position)
+      return await this.loadIndexesUpTo(endOffset, position, knownTimestamp)
     } catch (error) {
       // A KafkaError means that a timestamp is out of range.
       const damage = error instanceof KafkaError ? new CorruptionError(this.path, 0, error.message) : error

@@ -85,6 +85,8 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
   segment: number
   position: number
   endOffset: number
+  /** The largest timestamp in `segment`, unless a batch after `position` has it. It checks the time index. */
+  maxTimestamp?: number | undefined
   /**
    * The furthest place that the log is known to have reached. Set only if this is after the place above: the
    * replica is damaged, or some of its records are durable but not committed. Batches before this place are

@@ -7,6 +7,7 @@ import {
   append,
   cleanerOf,
   FOLDER,
+  listeningLogger,
   type OneLog,
   openHourly,
   openOneLog,
@@ -14,10 +15,11 @@ import {
   rollWith,
 } from '../../../test/support/fixtures/one-log.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
+import { silentLogger } from '../../base/logger.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { findExpiredSegments } from './retention.ts'
 import { segmentName } from './segment-names.ts'
-import { findOffsetAtTimestamp } from './timestamp-search.ts'
+import { findLargestTimestamp, findOffsetAtTimestamp } from './timestamp-search.ts'
 
 const HOUR = 3_600_000
 const NEVER = () => Number.POSITIVE_INFINITY
@@ -116,7 +118,7 @@ test.each(['sealed', 'active'])(
 )
 
 /** Opens a log with the segments 0, 1 and 3. Only its first two records are old. Segment 1 is damaged. */
-async function openDamaged(damage: Damage): Promise<OneLog> {
+async function openDamaged(damage: Damage, logger = silentLogger): Promise<OneLog> {
   const settings = { retentionMs: 2 * HOUR }
   const whole = await openHourly(settings, 2)
   whole.clock.freeze(3 * HOUR)
@@ -124,7 +126,7 @@ async function openDamaged(damage: Damage): Promise<OneLog> {
   await rollWith(whole)
   await whole.close()
   await damageFile(whole.disk, `${FOLDER}/${segmentName(1, '.log')}`, damage)
-  return openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+  return openOneLog(settings, { disk: whole.disk, clock: whole.clock, logger })
 }
 
 describe.each(damages)('if a segment with a young last record is %s,', damage => {
@@ -142,16 +144,43 @@ describe.each(damages)('if a segment with a young last record is %s,', damage =>
     await expect(findOffsetAtTimestamp(log, clock.wall(), log.committedEnd)).rejects.toThrow(CorruptionError)
   })
 
-  test('it expires when it has been unrepaired for retention.ms', async () => {
-    const { log, clock } = await openDamaged(damage)
-    const firstSeen = clock.wall()
-    clock.freeze(2 * HOUR + 1)
-    const ageOf = (timestampMs: number) => clock.wall() - timestampMs
-    expect(await findExpiredSegments(log, ageOf, () => firstSeen)).toEqual({
-      startOffset: 4,
-      needsRoll: true,
-    })
+  test('it expires when the broker has run for retention.ms', async () => {
+    const one = await openDamaged(damage)
+    one.clock.freeze(2 * HOUR + 1)
+    expect(await expired(one)).toEqual({ startOffset: 4, needsRoll: true })
   })
+
+  test('repeated searches rebuild its indexes at most once', async () => {
+    const { logger, lines } = listeningLogger()
+    const { log, clock } = await openDamaged(damage, logger)
+    for (let i = 0; i < 5; i++)
+      await findOffsetAtTimestamp(log, clock.wall(), log.committedEnd).catch(() => {})
+    expect(lines.length).toBeLessThan(2)
+  })
+
+  test('searches succeed again once the log starts after it', async () => {
+    const { log, clock } = await openDamaged(damage)
+    await log.moveStart(3)
+    expect((await findOffsetAtTimestamp(log, clock.wall(), log.committedEnd))?.offset).toBe(3)
+    expect((await findLargestTimestamp(log, log.committedEnd))?.offset).toBe(3)
+  })
+
+  test.each(['sealed', 'active'])(
+    'the same in the time index of a %s segment hides no record',
+    async which => {
+      const settings = { retentionMs: 2 * HOUR, indexIntervalBytes: 1 }
+      const whole = await openOneLog(settings)
+      const now = whole.clock.wall()
+      for (const hours of [5, 4, 0, 6, 6, 6])
+        await append(whole, [{ key: 'k', value: 'v', timestamp: now - hours * HOUR }])
+      if (which === 'sealed') await rollWith(whole)
+      await whole.close()
+      await damageFile(whole.disk, `${FOLDER}/${segmentName(0, '.timeindex')}`, damage)
+      const one = await openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+      expect(await expired(one)).toEqual({ startOffset: 0, needsRoll: false })
+      expect((await findOffsetAtTimestamp(one.log, now, one.log.committedEnd))?.offset).toBe(2)
+    },
+  )
 })
 
 test.each([

@@ -6,8 +6,8 @@
  * policy `delete`. The active segment can expire too. In this case, the log starts a new segment before the
  * old one is removed.
  *
- * If damage hides a segment's timestamps, its age counts from when retention first saw it. This leaves time
- * for a repair, and still frees the disk if there is none.
+ * If damage hides a segment's timestamps, its age counts from when the broker opened it. No record is then
+ * deleted early, and the disk is still freed if there is no repair.
  *
  * A tiered log has its local limits instead, whatever its policy, and keeps what is not in the bucket.
  */
@@ -148,10 +148,15 @@ export async function timeToExpiry(
   const { settings } = log
   const { retentionMs } = settings.tier?.local ?? settings
   if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
-  const timestamp = (await readLargestTimestamp(log, segment)) ?? -1
+  const timestamp = await retainedFromMs(log, segment)
   // In a tiered log, a timestamp in the future must not keep this segment and all later ones on the disk.
   const isCredible = timestamp >= 0 && !(settings.tier && ageOf(timestamp) < 0)
   return retentionMs - ageOf(isCredible ? timestamp : firstSeen(segment))
+}
+
+/** Returns the timestamp from which a segment's age counts, or -1 if its records have none. */
+export async function retainedFromMs(log: PartitionLog, segment: LogSegment): Promise<number> {
+  return (await readLargestTimestamp(log, segment)) ?? Math.max(segment.openedAtMs, segment.maxTimestamp)
 }
 
 /** Returns a segment's largest timestamp, or -1 if it has none. Reports damage, and then returns undefined. */

@@ -9,6 +9,7 @@ import { batchBytesOf, lastOffsetOf, leaderEpochOf, maxTimestampOf } from '../..
 import { waitForReplacement } from './log-reader.ts'
 import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import type { PartitionLog } from './partition-log.ts'
+import { segmentsFrom } from './segment-search.ts'
 
 /** A record that was found by its timestamp. */
 export interface TimestampedOffset {
@@ -66,7 +67,7 @@ async function findAt(
   limit: number,
   records: RecordSource,
 ): Promise<TimestampedOffset | undefined> {
-  for (const segment of [...log.segments]) {
+  for (const segment of segmentsFrom(log.segments, log.startOffset)) {
     if (segment.baseOffset >= limit) continue
     const largest = await segment.largestTimestamp()
     if (largest.timestamp < timestamp) continue
@@ -88,7 +89,7 @@ async function findLargest(
   records: RecordSource,
 ): Promise<TimestampedOffset | undefined> {
   const candidates: { segment: LogSegment; timestamp: number }[] = []
-  for (const segment of [...log.segments]) {
+  for (const segment of segmentsFrom(log.segments, log.startOffset)) {
     const { timestamp } = await segment.largestTimestamp()
     if (segment.baseOffset < limit && timestamp >= 0) candidates.push({ segment, timestamp })
   }

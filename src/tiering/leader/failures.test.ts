@@ -7,6 +7,7 @@
 import { describe, expect, test } from 'vitest'
 import { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
 import type { StoreCall } from '../../../test/support/fakes/memory-object-store.ts'
+import { damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
 import { TIERED, TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
@@ -417,3 +418,24 @@ test('the backlog of a compacted topic is not accepted in part when its leader c
     },
     { ...THREE, settings: { 'loggerhead.remote.piece.bytes': 1_024 } },
   ))
+
+test.each(damages)(
+  'retention frees the disk of a single broker whose segment is %s before its upload',
+  damage =>
+    TierFixture.play(async fixture => {
+      const { cluster, bucket } = fixture
+      await fixture.createTopic('t', { 'retention.ms': 60_000, 'local.retention.ms': 1_000 })
+      bucket.fault = () => 'hangs'
+      await cluster.until(() => fixture.replicas('t')[0]?.replica.isServing === true)
+      for (let segment = 0; segment < 3; segment++) {
+        if (segment > 0) fixture.leader('t').log.roll()
+        for (const value of ['a', 'b']) await fixture.produce('t', [value])
+      }
+      const { path } = fixture.leader('t').log.segments[1]!
+      await cluster.brokers.get(1)!.close()
+      await damageFile(cluster.hosts.get(1)!.boot().disk, path, damage)
+      bucket.fault = undefined
+      await cluster.start(1)
+      await cluster.until(() => fixture.replicas('t')[0]?.log.startOffset === 6, 900_000)
+    }),
+)

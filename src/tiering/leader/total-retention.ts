@@ -10,7 +10,7 @@
 import type { AgeOf } from '../../base/retention-clock.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import { type Expirable, RetentionScan, readLargestTimestamp } from '../../storage/log/retention.ts'
+import { type Expirable, RetentionScan, retainedFromMs } from '../../storage/log/retention.ts'
 import { bytesFrom } from '../format/upload.ts'
 
 /**
@@ -49,7 +49,7 @@ async function* localParts(
   for (const [i, { segment, ...part }] of parts.entries()) {
     // Only the bytes of the first segment from `offset` on count.
     if (i === 0) part.bytes = parts.slice(1).reduce((left, later) => left - later.bytes, bytes)
-    const timestamp = (await readLargestTimestamp(log, segment)) ?? -1
+    const timestamp = await retainedFromMs(log, segment)
     if (part.endOffset > Math.min(logEnd, log.committedEnd)) return
     yield { ...part, retainedFromMs: timestamp >= 0 ? timestamp : Number.POSITIVE_INFINITY }
   }

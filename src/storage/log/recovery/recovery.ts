@@ -348,8 +348,8 @@ class Recovery {
     }
     const active = this.#segments.find(segment => segment.baseOffset === place.segment)
     const isWhole = this.#input.isAlone
-      ? await active?.loadIndexesUpTo(place.endOffset, place.position)
-      : await active?.loadIndexesDespiteDamage(place.endOffset, place.position)
+      ? await active?.loadIndexesUpTo(place.endOffset, place.position, checkpoint.maxTimestamp)
+      : await active?.loadIndexesDespiteDamage(place.endOffset, place.position, checkpoint.maxTimestamp)
     if (!isWhole) this.#damagedSegment = active
     return place
   }
