@@ -181,7 +181,7 @@ export class ClientConnection implements ClientSession, MonitoredConnection {
   isClosed = false
   software: ClientSoftware = UNKNOWN_SOFTWARE
   release: KafkaRelease | undefined
-  isGroupMember = false
+  isAssigning = false
   newTopic: ClientSession['newTopic']
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined

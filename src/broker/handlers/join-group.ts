@@ -13,7 +13,8 @@ export const joinGroup = handler(JoinGroup, {
   kind: 'dialog',
   notes: 'In a classic group, clients assign the partitions: the response to the leader lists all members.',
   handle(request, context) {
-    context.session.isGroupMember = true
+    context.session.isAssigning = true
+    context.session.newTopic = undefined
     context.broker.consumerObserver?.onJoin(context, request.groupId)
     const joined = context.broker.groups.join(request, groupContextOf(context))
     // The group has counted what it keeps. The request must not hold the rest while it waits.

@@ -3,6 +3,7 @@ import { createTopic, startLiveBroker } from '../../../test/support/fixtures/liv
 import { ErrorCode } from '../../protocol/errors.ts'
 import { JoinGroup } from '../../protocol/messages/join-group.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
+import { SyncGroup } from '../../protocol/messages/sync-group.ts'
 
 const UNKNOWN_ID = 'f3Jrg2x6Sk2tpSlc1EY8uA'
 
@@ -23,29 +24,28 @@ test('versions 10 and 11 refuse requests by topic id, although they have the fie
   expect(await ask(12, byId)).toEqual([0, ErrorCode.UNKNOWN_TOPIC_ID])
 })
 
-test("a topic that a group's member creates is missing twice, so that kafka-go joins again", async () => {
+test.each([
+  ['a leader that assigns without it, so that kafka-go joins again', 'join missing sync missing found'],
+  ['no other client', 'missing found'],
+  ['no leader that waits for it', 'join missing found sync found'],
+  ['no leader that has joined again', 'join missing sync join found'],
+  ['no member that creates it outside of a rebalance', 'join sync missing found'],
+])('a new topic is missing a second time for %s', async (_, script) => {
   const { client } = await startLiveBroker()
-  const askThrice = async (name: string) => {
-    const errorCodes: number[] = []
-    while (errorCodes.length < 3) {
-      const { topics } = await client.request(Metadata, 9, {
-        topics: [{ name }],
-        allowAutoTopicCreation: true,
-      })
-      errorCodes.push(topics[0]!.errorCode)
+  const member = { groupId: 'g', memberId: '' }
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }]
+  const timeouts = { sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 30_000 }
+  for (const [i, step] of script.split(' ').entries()) {
+    if (step === 'join')
+      await client.request(JoinGroup, 5, { ...member, ...timeouts, protocolType: 'consumer', protocols })
+    else if (step === 'sync')
+      await client.request(SyncGroup, 3, { ...member, generationId: 1, assignments: [] })
+    else {
+      const request = { topics: [{ name: 't' }], allowAutoTopicCreation: true }
+      const { topics } = await client.request(Metadata, 9, request)
+      expect(topics[0]!.errorCode, `step ${i}`).toBe(
+        step === 'found' ? 0 : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      )
     }
-    return errorCodes
   }
-  const missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  expect(await askThrice('before')).toEqual([missing, 0, 0])
-  await client.request(JoinGroup, 5, {
-    groupId: 'g',
-    sessionTimeoutMs: 30_000,
-    rebalanceTimeoutMs: 30_000,
-    memberId: '',
-    protocolType: 'consumer',
-    protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
-  })
-  expect(await askThrice('after')).toEqual([missing, missing, 0])
-  expect(await askThrice('before')).toEqual([0, 0, 0])
 })

@@ -10,7 +10,7 @@
  *
  * There is one exception. A group's leader that creates a topic this way assigns none of its partitions.
  * kafka-go joins again only if the topic is still missing right afterwards, as it is in Kafka, and would
- * otherwise never consume it. So a connection that has joined a group gets the error twice.
+ * otherwise never consume it. So a leader gets the error once more after it has sent that assignment.
  *
  * Versions:
  *
@@ -143,7 +143,7 @@ async function findWanted(
   try {
     await createOnUse(wanted.name, context)
     const { session, broker } = context
-    if (session.isGroupMember) session.newTopic = { name: wanted.name, createdAt: broker.clock.mono() }
+    if (session.isAssigning) session.newTopic = { name: wanted.name, createdAt: broker.clock.mono() }
     return justCreated(wanted, context)
   } catch (error) {
     return unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode)
@@ -155,12 +155,12 @@ function justCreated(wanted: MetadataRequestTopic, { session }: HandlerContext):
   return { ...unknownTopic(wanted, errorCode), isJustCreated: true }
 }
 
-/** Returns true at most once, if a group member asks again for the topic that it has just created. */
+/** Returns true at most once, if a leader asks for the topic that its assignment has just left out. */
 function repeatsError(name: string, { session, broker }: HandlerContext): boolean {
   if (session.newTopic?.name !== name) return false
   const { createdAt } = session.newTopic
   session.newTopic = undefined
-  return broker.clock.mono() - createdAt < REPEATED_ERROR_MS
+  return !session.isAssigning && broker.clock.mono() - createdAt < REPEATED_ERROR_MS
 }
 
 function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerContext): boolean {

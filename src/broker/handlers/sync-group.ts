@@ -10,6 +10,7 @@ export const syncGroup = handler(SyncGroup, {
   versions: [0, 5],
   kind: 'dialog',
   handle(request, context) {
+    context.session.isAssigning = false
     const synced = context.broker.groups.sync(request, groupContextOf(context))
     // The group ignores the assignments of followers. Their requests must not hold them while they wait.
     request.assignments = []

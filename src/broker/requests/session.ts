@@ -54,9 +54,9 @@ export interface ClientSession {
    * brokers and services. Loggerhead's own command lifts it with ApiVersions.
    */
   release?: KafkaRelease | undefined
-  /** Whether the client has sent JoinGroup on this connection. */
-  isGroupMember?: boolean
-  /** The topic that this group member has created last by using it, and when; see `handlers/metadata`. */
+  /** Whether the client has sent JoinGroup on this connection, and no SyncGroup since. */
+  isAssigning?: boolean
+  /** The last topic that the client created by using it in that time, and when; see `handlers/metadata`. */
   newTopic?: { readonly name: string; readonly createdAt: number } | undefined
   /**
    * The time between the first two requests. Clients wait for the response to ApiVersions, and then go on at
