@@ -49,6 +49,10 @@ const clients: Record<string, Start> = {
       maxWaitTime: 100,
       heartbeatInterval: 100,
     })
+    // The other member's exit starts a rebalance. If `close` interrupts that, the client reports an error.
+    consumer.on('error', error => {
+      if (!consumer.closed) throw error
+    })
     const stream = await consumer.consume({ topics: ['orders'], autocommit: true })
     stream.on('data', ({ value }) => receive(value))
     return () => consumer.close(true)
