@@ -89,17 +89,15 @@ export class ConsumerActivity implements ConsumerObserver {
     this.#activityOf(session).fetch = { clientId: clientId ?? '', partitions, at: ++this.#sequence }
   }
 
-  /**
-   * Returns the partitions that a client fetches, unless that fetch came before the group's last rebalance.
-   */
-  fetchedBy(clientId: string, groupId: string): FetchSessionPartition[] {
+  /** Returns the last fetch on each connection of a client, unless it came before the group's last rebalance. */
+  fetchesOf(clientId: string, groupId: string): (readonly FetchSessionPartition[])[] {
     const activities = [...this.#connections.values()]
     const joinedAt = activities.reduce(
       (last, { join }) => (join?.groupId === groupId ? Math.max(last, join.at) : last),
       0,
     )
     return activities.flatMap(({ fetch }) =>
-      fetch?.clientId === clientId && fetch.at > joinedAt ? fetch.partitions : [],
+      fetch?.clientId === clientId && fetch.at > joinedAt ? [fetch.partitions] : [],
     )
   }
 

@@ -109,11 +109,14 @@ export async function findGroupView(nodes: LiveNodes, id: string): Promise<Group
   if (places) return shareViewOf(id, group, await viewSharePartitions(nodes, id, places))
   const committed = new Set(found.offsets.map(topicPartitionKey))
   const placed = new Set(found.offsets.filter(one => isInLog(nodes, one)).map(topicPartitionKey))
+  const owners = new Map(
+    group.members.flatMap(({ id, assignment }) => assignment.map(place => [topicPartitionKey(place), id])),
+  )
   const members = group.members.map(member => {
     const unplaced = member.assignment.filter(place => !placed.has(topicPartitionKey(place)))
     return {
       ...member,
-      isReading: group.state === 'Stable' && areFetched(nodes, unplaced, member.clientId, id),
+      isReading: group.state === 'Stable' && areFetched(nodes, unplaced, member, id, owners),
     }
   })
   const assigned = members.flatMap(({ assignment }) => assignment)
@@ -184,25 +187,27 @@ function shareViewOf(id: string, group: GroupDescription, partitions: ShareParti
   return { id, ...group, members, offsets: [], uncommitted: [], partitions, lag }
 }
 
+/** `owners` has the member's id for each assigned partition of the group. */
 function areFetched(
   nodes: LiveNodes,
   places: readonly TopicPartition[],
-  clientId: string,
+  member: { id: string; clientId: string },
   groupId: string,
+  owners: ReadonlyMap<string, string>,
 ): boolean {
   if (places.length === 0) return true
   const { metadata } = nodes.newest.cluster
-  const fetched = new Set(
-    nodes.consumers
-      .fetchedBy(clientId, groupId)
-      .map(({ topic, topicId, index, request }) => ({
-        topic: metadata.findTopicById(topicId)?.name ?? topic,
-        partition: index,
-        offset: request.fetchOffset,
-      }))
-      .filter(one => isInLog(nodes, one))
-      .map(topicPartitionKey),
-  )
+  const fetched = new Set<string>()
+  for (const partitions of nodes.consumers.fetchesOf(member.clientId, groupId)) {
+    const positions = partitions.map(({ topic, topicId, index, request }) => ({
+      topic: metadata.findTopicById(topicId)?.name ?? topic,
+      partition: index,
+      offset: request.fetchOffset,
+    }))
+    // A member may fetch its old partitions once more while it joins.
+    if (positions.some(one => (owners.get(topicPartitionKey(one)) ?? member.id) !== member.id)) continue
+    for (const one of positions) if (isInLog(nodes, one)) fetched.add(topicPartitionKey(one))
+  }
   return places.every(place => fetched.has(topicPartitionKey(place)))
 }
 

@@ -1,6 +1,6 @@
-import { describe, expect, test } from 'vitest'
-import { commit, joinGroup } from '../../test/support/clients/orders-group.ts'
-import type { RawClient } from '../../test/support/clients/raw-client.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { commit, joinGroup, joinGroupOfTwo } from '../../test/support/clients/orders-group.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
 import { fetchOnce, startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
@@ -10,12 +10,11 @@ const withOrders = { topics: [{ name: 'orders', partitions: 2 }] }
 /** A wait with these options looks once. */
 const NOW = { timeoutMs: 0 }
 
-function fetchBoth(client: RawClient, offsets = [0, 0]) {
-  const partitions = offsets.map((fetchOffset, partition) => ({
-    partition,
-    fetchOffset,
-    partitionMaxBytes: 1_000,
-  }))
+/** Leaves out a partition whose offset is undefined. */
+function fetchBoth(client: RawClient, offsets: (number | undefined)[] = [0, 0]) {
+  const partitions = offsets.flatMap((fetchOffset, partition) =>
+    fetchOffset === undefined ? [] : { partition, fetchOffset, partitionMaxBytes: 1_000 },
+  )
   const request = { maxWaitMs: 0, minBytes: 1, maxBytes: 1_000, topics: [{ topic: 'orders', partitions }] }
   return client.request(Fetch, 11, request)
 }
@@ -165,6 +164,17 @@ describe('a wait for a group', () => {
     await fetchBoth(client)
     await joinGroup(client, 'billing')
     await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not started fetching')
+  })
+
+  test('does not count the last fetch of the previous owner for a new member with its client id', async () => {
+    const { broker, client } = await startLiveBroker(withOrders)
+    const other = await RawClient.connect(broker.port)
+    onTestFinished(() => other.close())
+    await joinGroupOfTwo([client, other], 'billing')
+    await fetchBoth(client)
+    await expect(broker.waitForGroup('billing', NOW)).rejects.toThrow('has not started fetching')
+    await Promise.all([fetchOnce(client, 'orders', 0), fetchBoth(other, [undefined, 0])])
+    await broker.waitForGroup('billing', NOW)
   })
 })
 
