@@ -117,7 +117,7 @@ async function wrongPasswords({ listeners: { port } }: Target): Promise<string[]
     await client.close()
   })
   return [...answers]
-    .filter(([, all]) => all.size !== 1 || ![...all][0]!.includes('refuses'))
+    .filter(([, all]) => all.size !== 1 || ![...all][0]!.includes('rejected NAME'))
     .map(([mechanism, all]) => `${mechanism}: ${[...all].join(' / ')}`)
 }
 
