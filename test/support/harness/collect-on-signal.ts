@@ -11,15 +11,22 @@
 import { dlopen } from 'node:ffi'
 import { writeFileSync } from 'node:fs'
 import { getHeapSpaceStatistics } from 'node:v8'
+import { BroadcastChannel } from 'node:worker_threads'
 
 /** V8 frees the memory of buffers a little later than the buffers. */
 const FREEING_MS = 100
 
 const { functions } = dlopen(null, { malloc_trim: { arguments: ['uint64'], return: 'int32' } })
-const collect = (globalThis as { gc?: (options: object) => void }).gc
+const { gc } = globalThis as { gc?: (options: object) => void }
+const collect = () => gc?.({ type: 'major', flavor: 'last-resort' })
+
+// Each thread loads this file and has its own heap, but only the main thread receives signals.
+const threads = new BroadcastChannel('collect-garbage').unref()
+threads.onmessage = collect
 
 process.on('SIGUSR2', () => {
-  collect?.({ type: 'major', flavor: 'last-resort' })
+  threads.postMessage('collect')
+  collect()
   setTimeout(() => functions.malloc_trim(0n), FREEING_MS)
   const { HEAP_REPORTS: folder } = process.env
   if (!folder) return
