@@ -337,7 +337,7 @@ describeDocker('docker run', () => {
       'listener SASL_SSL requires TLS: no certificate is configured',
     ],
     [['-e', 'LOGGERHEAD_ADVERTISED_HOST=kafka:9092'], 'without a port'],
-    [['--user', '12345:12345', '-e', 'KAFKA_LOG_DIRS=/var/lib/data'], 'user id 12345'],
+    [['--user', '12345:12345', '-e', 'KAFKA_LOG_DIRS=/var/lib/data'], 'user ID 12345'],
   ])('%j ends it with a message and an exit code', async (options, message) => {
     const { code, stdout, stderr } = await runContainer({ options })
     expect(code).toBeGreaterThan(0)

@@ -105,7 +105,9 @@ export function followProductionGuide(open: () => Promise<Deployment>): void {
     for (const path of [':9644/metrics', ':9644/api/v1/topics', ':8081/subjects'])
       expect([path, await statusOf(1, path)]).toEqual([path, '401'])
     const cluster = `--brokers ${deployment.hostOf(1)}:9092 --tls-ca ca.pem`
-    await expect(workstation.run(`loggerhead topic list ${cluster}`)).rejects.toThrow(/log ?in/)
+    await expect(workstation.run(`loggerhead topic list ${cluster}`)).rejects.toThrow(
+      /requires authentication/,
+    )
     const asOrders = `. ./secrets.env; LOGGERHEAD_PASSWORD=$ORDERS_PASSWORD loggerhead`
     expect(await workstation.run(`${asOrders} topic list ${cluster} --user orders`)).toContain('customers')
     await expect(workstation.run(`${asOrders} topic delete orders ${cluster} --user orders`)).rejects.toThrow(
