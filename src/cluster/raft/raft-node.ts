@@ -537,7 +537,8 @@ export class RaftNode {
     if (request.endOffset > end) this.#toDo().appendFrom = end
     if (checkedEnd >= termStart && this.#log.newestTerm !== term) this.#beginTerm({ term, offset: termStart })
     this.#checkedEnd = Math.max(this.#checkedEnd, checkedEnd)
-    this.#recordCommitted(committedEnd, checkedEnd)
+    // A late answer can make the leader go back. What it has compared before in this term still matches.
+    this.#recordCommitted(committedEnd, this.#checkedEnd)
     // A leader with older voters does not speak for the new ones.
     if (voters.version === this.voters.version) this.#heldByAllEnd = request.heldByAllEnd
     this.#wantedStart = request.startOffset

@@ -16,6 +16,7 @@
  *     crash 2                      replica 2 starts again with what its disk holds
  *     voters 1 1 2 3 4             replica 1 learns the next version of the voters: 1, 2, 3 and 4
  *     transfer 1 2                 replica 1 hands leadership to 2
+ *     rewind 1 2 5                 as after a late answer, replica 1 sends 2 an empty append at offset 5
  *     delete 1 5                   replica 1 deletes the records below offset 5
  *     beat 1 | read 1              a heartbeat round; a read that waits for the next one
  *     check 1                      replica 1 resigns unless a majority has answered the last heartbeat round
@@ -127,6 +128,12 @@ export class RaftScript {
     },
     transfer: ([from, to]) => {
       this.#replica(from).carryOut(this.#replica(from).group.transferTo(to!))
+      return []
+    },
+    rewind: ([from, to, offset]) => {
+      const leader = this.#replica(from)
+      leader.group.followers.get(to!)!.nextOffset = Number(offset)
+      leader.carryOut(leader.group.appendTo(to!, Number(offset)))
       return []
     },
     delete: ([id, offset]) => {
