@@ -287,3 +287,15 @@ test('a follower knows its leader again after a hand-over has failed', () =>
     await cluster.pause(1_000)
     expect(on(cluster, 2)!.replica.leaderId).toBe(1)
   }))
+
+test.each([0, 1, 2, 3, 5])('a move that is cancelled after %i ms leaves no replica behind', ms =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1]])
+    await cluster.pause(1_000)
+    const moving = move(cluster, [1, 3])
+    await cluster.pause(ms)
+    await Promise.all([moving, move(cluster, null)])
+    await cluster.pause(5_000)
+    expect(on(cluster, 3) !== undefined).toBe(nodes(cluster).includes(3))
+  }),
+)

@@ -303,6 +303,7 @@ export class Partitions {
     this.#adopt(topic, [partition], index)
     this.reconfigure(topic.name) // the settings may have changed while the log was being opened
     await this.#begin(partition)
+    await this.#followChanges(topic, [index])
   }
 
   /** Stops serving a topic immediately, and then deletes its folders. */
