@@ -385,8 +385,8 @@ export class CheckpointWriter {
     const { committedPlace: place, durablePlace, startOffset, active, cleanedTo, restart } = log
     // The log is beginning again. It has no records yet, and its old files are being removed.
     if (restart) return { ...beginningAt(startOffset), hasFolder: log.hasFolder, restart }
-    const { max = -1, maxOffset = -1 } = active?.times ?? {}
-    const maxTimestamp = place.segment <= maxOffset && maxOffset < place.endOffset ? max : undefined
+    const coversTimes = active?.baseOffset === place.segment && active.maxTimestampOffset < place.endOffset
+    const maxTimestamp = coversTimes ? active.maxTimestamp : undefined
     const snapshot = log.producers.producerCount > 0 ? log.producers.snapshotAt(place.endOffset) : undefined
     const rows = snapshot && log.producers.earlierBatchesAt(place.endOffset)
     const earlierBatches = rows?.length ? rows : undefined

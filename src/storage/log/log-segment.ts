@@ -599,10 +599,10 @@ export class LogSegment {
   /**
    * Loads the indexes of the active segment, so that appends can continue at `position`. Removes the index
    * entries of batches at `position` or later. Resolves with false if one of the last batches is damaged.
-   * Throws if damage keeps the indexes from being built. `knownTimestamp` is that of one of the batches, and
-   * reveals a time index that has lost its end.
+   * Throws if damage keeps the indexes from being built. `knownTimestamp` is the largest one, which reveals
+   * a time index that has lost its end. Without it, the batches after the index's last entry are read.
    */
-  async loadIndexesUpTo(endOffset: number, position: number, knownTimestamp = -1): Promise<boolean> {
+  async loadIndexesUpTo(endOffset: number, position: number, knownTimestamp?: number): Promise<boolean> {
     this.#timesDamage = undefined
     if (position === 0) {
       this.startIndexes()
@@ -639,7 +639,8 @@ export class LogSegment {
         this.maxTimestampOffset = Math.max(this.#times!.lastOffset, Math.min(next, endOffset) - 1)
       }
     }
-    if (isWhole && this.maxTimestamp < knownTimestamp)
+    const from = last ? this.#offsets!.lookup(last.offset) : 0
+    if (isWhole && this.maxTimestamp < (knownTimestamp ?? (await this.#largestIntactIn(from, indexed))))
       await this.restoreIndexes('the time index lacks the largest time of the segment', {
         endOffset,
         position,
@@ -650,8 +651,25 @@ export class LogSegment {
     return isWhole
   }
 
+  /** Returns the largest timestamp of the intact batches between two positions, up to the first damage. */
+  async #largestIntactIn(from: number, until: number): Promise<number> {
+    let largest = -1
+    try {
+      for await (const { buffer, at } of this.batches(from, until, REBUILD_BYTES))
+        if (!findCorruption(buffer, at, buffer.length))
+          largest = Math.max(largest, maxTimestampOf(buffer, at))
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+    }
+    return largest
+  }
+
   /** Works like `loadIndexesUpTo`, but goes on without indexes if damage keeps them from being built. */
-  async loadIndexesDespiteDamage(endOffset: number, position: number, knownTimestamp = -1): Promise<boolean> {
+  async loadIndexesDespiteDamage(
+    endOffset: number,
+    position: number,
+    knownTimestamp?: number,
+  ): Promise<boolean> {
     try {
       return await this.loadIndexesUpTo(endOffset, position, knownTimestamp)
     } catch (error) {

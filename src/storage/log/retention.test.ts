@@ -198,3 +198,19 @@ test.each([
   const one = await openOneLog(settings, { disk: whole.disk, clock: whole.clock })
   expect(await expired(one)).toEqual({ startOffset, needsRoll: false })
 })
+
+test('a time index that has lost its end is also detected if the checkpoint cannot vouch for it', async () => {
+  const settings = { retentionMs: 2 * HOUR, indexIntervalBytes: 1 }
+  const whole = await openOneLog(settings)
+  const now = whole.clock.wall()
+  for (const hours of [5, 1, 6, 6])
+    await append(whole, [{ key: 'k', value: 'v', timestamp: now - hours * HOUR }])
+  whole.log.onLanded = () => {} // no other replica has the newest record
+  await whole.log.append(buildBatch([{ value: 'v', timestamp: now }]), whole.log.term).flight.landed
+  await whole.close()
+  await damageFile(whole.disk, `${FOLDER}/${segmentName(0, '.timeindex')}`, 'emptied')
+  const { log } = await openOneLog(settings, { disk: whole.disk, clock: whole.clock })
+  expect((await findOffsetAtTimestamp(log, now - HOUR, log.endOffset))?.offset).toBe(1)
+  expect(await log.active!.offsetBeforeTimestamp(now - 2 * HOUR)).toBeLessThan(2)
+  expect(await log.active!.offsetBeforeTimestamp(now - 1)).toBe(1)
+})
