@@ -5,7 +5,8 @@
  * join
  *
  * A node that has lost its metadata is *late*. It cannot tell which of its replicas to keep, so it joins
- * first, gets the metadata from the others, and opens its partitions last.
+ * first, gets the metadata from the others, and opens its partitions last. So does a node that stopped during
+ * a move between its log directories, because a record that it has not seen yet may name the other copy.
  *
  * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
  */
@@ -25,6 +26,7 @@ import { hasRole, type MetadataChange, NodeRole } from './metadata/metadata-reco
 import type { OpenClusterOptions } from './open-cluster-options.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
+import { hasInterruptedMove } from './partitions/replica-moves.ts'
 import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
 import type { LostReplicas } from './repair/lost-replicas.ts'
 import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
@@ -71,14 +73,14 @@ export async function startNode(node: StartingNode): Promise<void> {
   opened.log.preamble = () => (metadata.place === undefined ? [firstLevelChange(node)] : [])
   node.onMetadataOpen(opened)
   const { replica } = opened.log
-  const isLate = !opened.knownTopics
+  const isLate = !opened.knownTopics || (quorum !== undefined && hasInterruptedMove(directories))
   requireSupportedLevel(node.levels, metadata)
   // After a forced recovery, this node votes alone, but others still belong to its partitions.
   if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
   const isGrowing = replica.voters.version > holder.hardStateOf(METADATA_LOG).voters.version
   requireFittingFolders(options, holder.root, isGrowing)
   await prepareIdentity(options, isGrowing)
-  for (const directory of directories) await settle(node, directory, opened)
+  for (const directory of directories) await settle(node, directory, opened, isLate)
   if (!isNew) quorum?.awaitWitnesses()
   const leading = Promise.all([
     quorum ? undefined : replica.lead(),
@@ -134,11 +136,12 @@ function settle(
   { quorum, partitions, onDirectoryFailed }: StartingNode,
   directory: LogDirectory,
   { log: metadataLog, holder, knownTopics }: OpenMetadata,
+  isLate: boolean,
 ): Promise<void> {
   directory.followsOthers = quorum !== undefined
   if (quorum) directory.journal.onRound = () => quorum.replicas.replicate()
   directory.journal.onFailed = onDirectoryFailed
-  if (!knownTopics) return directory.settle(() => 'wait')
+  if (!knownTopics || isLate) return directory.settle(() => 'wait')
   directory.metadataIn = holder.directoryId
   return directory.settle(one => fateOf({ partitions, metadataLog }, one, directory, knownTopics))
 }
@@ -190,7 +193,7 @@ function watchMetadata(node: StartingNode, replica: Replica, opened: OpenMetadat
 }
 
 /**
- * Opens the partitions of a broker that had lost its metadata, and has got it again from the others. Until
+ * Opens the partitions of a late broker, which has now got the current metadata from the others. Until
  * now, it has only read the metadata. Old records would have told it to remove replicas that it got again
  * later.
  */

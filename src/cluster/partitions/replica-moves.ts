@@ -6,7 +6,8 @@
  * the new directory.
  *
  * The move is complete when that record is durable. If the broker restarts earlier, it deletes the copy. If
- * it restarts later, it deletes the old folder. See docs/decisions/durability.md.
+ * it restarts later, it deletes the old folder. In a cluster, only the other nodes may know which is
+ * the case, so a node that finds both copies starts late (`startup.ts`). See docs/decisions/durability.md.
  */
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -131,7 +132,9 @@ export class ReplicaMoves {
     }
     const fields = { event: 'replica-moved', partition: log.folder, from: source.root, to: directory.root }
     this.#options.logger.info(fields, `moved ${log.folder} to ${directory.root}`)
-    await source.removeLog(log.identity).catch(error => this.#reportLeftover(source, log.folder, error))
+    await source
+      .removeLog(log.identity, this.#options.newestRecord())
+      .catch(error => this.#reportLeftover(source, log.folder, error))
   }
 
   async #copy(move: Move, source: LogDirectory): Promise<void> {
@@ -183,6 +186,14 @@ export class ReplicaMoves {
       `could not move ${name} to ${directory.root}: ${String(error)}`,
     )
   }
+}
+
+/** Returns whether a move was interrupted after it had made its copy, so that two directories have a replica. */
+export function hasInterruptedMove(directories: readonly LogDirectory[]): boolean {
+  return directories.some((directory, i) => {
+    const earlier = directories.slice(0, i)
+    return i > 0 && [...directory.replicas].some(replica => earlier.some(other => other.holds(replica)))
+  })
 }
 
 function stop(move: Move): void {

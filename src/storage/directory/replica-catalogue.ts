@@ -77,10 +77,19 @@ export class ReplicaCatalogue {
   #learn(key: string, entry: JournalEntry): void {
     const { kind, epoch, offset, bytes } = entry
     const known = this.#removed.has(key) ? undefined : this.#replicas.get(key)
-    if (kind === JournalEntryKind.ADDED || kind === JournalEntryKind.REMOVED)
+    if (
+      kind === JournalEntryKind.ADDED ||
+      kind === JournalEntryKind.PLACED ||
+      kind === JournalEntryKind.REMOVED
+    )
       this.#followedTo = Math.max(this.#followedTo, offset)
-    if (kind === JournalEntryKind.HARD_STATE && known)
-      this.#replicas.set(key, { ...known, ...parseHardState(bytes) })
+    if (kind === JournalEntryKind.HARD_STATE && known) {
+      const next = { ...known, ...parseHardState(bytes) }
+      this.#replicas.set(key, next)
+      const { offset: addedAt } = next.addedAt ?? NOT_FOLLOWED
+      const isMoveConfirmed = addedAt > (known.addedAt ?? NOT_FOLLOWED).offset
+      if (isMoveConfirmed) this.#followedTo = Math.max(this.#followedTo, addedAt)
+    }
     if (kind === JournalEntryKind.REMOVED && this.#replicas.has(key)) this.#removed.add(key)
     if (known || (kind !== JournalEntryKind.ADDED && kind !== JournalEntryKind.PLACED)) return
     this.#removed.delete(key)
