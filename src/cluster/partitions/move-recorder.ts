@@ -1,8 +1,9 @@
 /**
  * Records in the metadata that a replica of this broker has moved to another log directory.
  *
- * If another broker is the controller, it is asked to do that. If the outcome is unknown, the partition must
- * not be used any more: only the next start can tell which directory has it.
+ * In a cluster, the request is repeated until a controller confirms it, because a deposed controller's record
+ * may still be committed. If the outcome stays unknown, the partition must not be used any more: only the
+ * next start can tell which directory has it.
  */
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -20,9 +21,12 @@ export interface MoveRecorderOptions {
   log: () => MetadataLog
   /** Returns the log directory that has the metadata log. */
   metadataDirectory: () => LogDirectory
-  /** Tells the controller, if that is another broker; see `ClusterOptions`. */
+  /** Tells the controller of a cluster; see `ClusterOptions`. */
   reportAssignment: ((replica: TopicPartitionReplica, directoryId: string) => Promise<void>) | undefined
 }
+
+/** No controller was found, or the broker no longer has a voting replica. */
+const NOT_RECORDED: readonly number[] = [ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
 
 export class MoveRecorder {
   readonly #options: MoveRecorderOptions
@@ -35,7 +39,8 @@ export class MoveRecorder {
     const { nodeId, metadata, log } = this.#options
     const { topicId, index: partitionIndex } = partition
     const replica = { nodeId, topicId, partitionIndex }
-    if (log().replica.isServing) await this.#change(replica, from, to)
+    const { isServing, isReplicated } = log().replica
+    if (isServing && !isReplicated) await this.#change(replica, from, to)
     else await this.#report(replica, to)
     // Nothing waits for this write, because the partition must use the new log before the metadata changes
     // again. If the write fails, the directory goes offline, and reports the error itself.
@@ -46,7 +51,7 @@ export class MoveRecorder {
     try {
       await this.#options.reportAssignment!(replica, to.directoryId)
     } catch (error) {
-      if (errorCodeOf(error) !== ErrorCode.REQUEST_TIMED_OUT) throw error
+      if (NOT_RECORDED.includes(errorCodeOf(error))) throw error
       throw unknownMove(error)
     }
   }

@@ -94,3 +94,17 @@ describe.each([
       })
   })
 })
+
+test('a controller that is deposed while it records its own move keeps every record', async () => {
+  for (let ms = 0, isDone = false; !isDone; ms += 3)
+    await SimulatedCluster.playOn(OPTIONS, async cluster => {
+      const move = new Move(cluster, true)
+      await move.begin()
+      while (!move.isCopied) await cluster.pause(1)
+      await cluster.pause(ms)
+      isDone = move.isDone
+      move.node.metadataLog.replica.resign()
+      await cluster.until(() => move.node.moves.count === 0)
+      await move.expectSurvivesPowerLoss()
+    })
+})
