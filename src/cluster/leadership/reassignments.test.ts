@@ -277,15 +277,16 @@ test.each(['before', 'during'])(
     }),
 )
 
-test('a follower knows its leader again after a hand-over has failed', () =>
+test('a follower of an idle partition finds its leader again', () =>
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2]])
     await cluster.until(() => on(cluster, 2)?.replica.leaderId === 1)
     await cluster.pause(2_000)
-    on(cluster, 2)!.replica.loseLeader()
-    on(cluster, 1)!.replica.keepLeading()
+    const { replica } = on(cluster, 2)!
+    replica.loseLeader()
+    cluster.brokers.get(2)!.context.cluster.quorum!.replicas.campaigns.awaitLeader(replica)
     await cluster.pause(1_000)
-    expect(on(cluster, 2)!.replica.leaderId).toBe(1)
+    expect(replica.leaderId).toBe(1)
   }))
 
 test.each([0, 1, 2, 3, 5])('a move that is cancelled after %i ms leaves no replica behind', ms =>

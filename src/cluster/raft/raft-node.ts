@@ -220,9 +220,7 @@ export class RaftNode {
   transferTo(successor: ReplicaId): RaftOutput | null {
     if (!this.#leadership || !this.voters.members.includes(successor)) return null
     this.#leadership.successor = successor
-    // Followers may have taken the hand-over for a resignation, and an idle group sends nothing else.
-    if (successor === this.id) this.#probeAll(this.#leadership)
-    else this.#transferIfReady()
+    this.#transferIfReady()
     return this.#takeOutput()
   }
 

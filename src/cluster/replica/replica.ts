@@ -346,6 +346,9 @@ export class Replica {
     if (bytes.length > 0 && (!this.log.isWritable || !hasWholeBatches(message, bytes))) return
     this.#jumpIfForced(this.voters, message.voters)
     this.#step(() => this.#group.receive(message), { message, bytes, ref })
+    // The candidate has lost sight of this leader, and an idle group sends nothing else that would tell it.
+    if (message.type === 'vote request' && this.isServing)
+      this.#step(() => this.#group.appendTo(message.from, 0))
     const isNew = message.type === 'append response' && !this.inSync.includes(nodeOf(message.from))
     if (isNew && this.#group.isLeader && this.voters.members.includes(message.from))
       this.followers?.findInSync(this.#network!.lagLimit)
