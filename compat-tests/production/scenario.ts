@@ -117,6 +117,8 @@ export function followProductionGuide(open: () => Promise<Deployment>): void {
 
   step('lets Prometheus scrape all brokers under traffic, without an alert', async () => {
     if (deployment.scrapeJob) await workstation.save('prometheus.yaml', await deployment.scrapeJob())
+    // The first traffic creates internal topics, whose partitions are under-replicated for a moment.
+    await losesNothing(async () => {})
     await workstation.startPrometheus()
     const written =
       'count(kafka_server_brokertopicmetrics_messagesin_total{topic="orders"} > 0) and count(up == 1) == 3'
