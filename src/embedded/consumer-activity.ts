@@ -89,7 +89,7 @@ export class ConsumerActivity implements ConsumerObserver {
     this.#activityOf(session).fetch = { clientId: clientId ?? '', partitions, at: ++this.#sequence }
   }
 
-  /** Returns the last fetch on each connection of a client, unless it came before the group's last rebalance. */
+  /** Returns a client's last fetch on each connection, unless it came before the group's last rebalance. */
   fetchesOf(clientId: string, groupId: string): (readonly FetchSessionPartition[])[] {
     const activities = [...this.#connections.values()]
     const joinedAt = activities.reduce(

@@ -2,7 +2,7 @@
  * Moves idle partitions between brokers and log directories while brokers stall, stop and crash, and then
  * requires the cluster to settle by itself.
  *
- * The other simulations have constant traffic, in which the next append repairs whatever a replica has missed.
+ * In the other simulations, constant traffic repairs whatever a replica has missed.
  *
  * @module-tag system
  */

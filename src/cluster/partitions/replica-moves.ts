@@ -188,7 +188,7 @@ export class ReplicaMoves {
   }
 }
 
-/** Returns whether a move was interrupted after it had made its copy, so that two directories have a replica. */
+/** Returns whether a move was interrupted after its copy, so that two directories have the same replica. */
 export function hasInterruptedMove(directories: readonly LogDirectory[]): boolean {
   return directories.some((directory, i) => {
     const earlier = directories.slice(0, i)

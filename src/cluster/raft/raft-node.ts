@@ -410,7 +410,7 @@ export class RaftNode {
     this.#probeAll(this.#leadership)
   }
 
-  /** Only the leader of the term sends this, so it counts even if this replica has lost sight of that leader. */
+  /** Only the leader of the term sends this, so it counts even if this replica has lost sight of it. */
   #handleTimeoutNow({ term }: TimeoutNow): void {
     if (term !== this.term || !this.voters.members.includes(this.id)) return
     this.#leader = null

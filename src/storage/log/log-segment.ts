@@ -284,8 +284,8 @@ export class LogSegment {
   }
 
   /**
-   * Returns whether an entry of the time index is right, and the batches after it are no newer and lead to the
-   * next segment. Either file may have lost its end. Timestamps usually ascend, so few batches are read.
+   * Returns whether an entry of the time index is right, and the batches after it are no newer and lead to
+   * the next segment. Either file may have lost its end. Timestamps usually ascend, so few batches are read.
    */
   async #isLargest(entry: { timestamp: number; offset: number }, position: number): Promise<boolean> {
     if (!(await isTimeEntryValid(this, entry, position, this.sizeBytes))) return false

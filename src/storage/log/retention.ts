@@ -159,7 +159,7 @@ export async function retainedFromMs(log: PartitionLog, segment: LogSegment): Pr
   return (await readLargestTimestamp(log, segment)) ?? Math.max(segment.openedAtMs, segment.maxTimestamp)
 }
 
-/** Returns a segment's largest timestamp, or -1 if it has none. Reports damage, and then returns undefined. */
+/** Returns a segment's largest timestamp, or -1 if it has none. Reports damage and returns undefined. */
 export async function readLargestTimestamp(
   log: PartitionLog,
   segment: LogSegment,

@@ -132,7 +132,7 @@ export class RaftScript {
     },
     rewind: ([from, to, offset]) => {
       const leader = this.#replica(from)
-      leader.group.followers.get(to!)!.nextOffset = Number(offset)
+      Object.assign(leader.group.followers.get(to!)!, { nextOffset: Number(offset) })
       leader.carryOut(leader.group.appendTo(to!, Number(offset)))
       return []
     },
