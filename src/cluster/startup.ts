@@ -13,6 +13,7 @@
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DataFolderError, requireStandalone } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
+import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { requireSupportedLevel } from './controller/level-change.ts'
 import type { FirstLeaders } from './leadership/first-leaders.ts'
 import type { ReplicaAssignments } from './leadership/replica-assignments.ts'
@@ -26,7 +27,6 @@ import { hasRole, type MetadataChange, NodeRole } from './metadata/metadata-reco
 import type { OpenClusterOptions } from './open-cluster-options.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
-import { hasInterruptedMove } from './partitions/replica-moves.ts'
 import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
 import type { LostReplicas } from './repair/lost-replicas.ts'
 import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
@@ -73,7 +73,7 @@ export async function startNode(node: StartingNode): Promise<void> {
   opened.log.preamble = () => (metadata.place === undefined ? [firstLevelChange(node)] : [])
   node.onMetadataOpen(opened)
   const { replica } = opened.log
-  const isLate = !opened.knownTopics || (quorum !== undefined && hasInterruptedMove(directories))
+  const isLate = !opened.knownTopics || (quorum !== undefined && directories.some(hasInterruptedMove))
   requireSupportedLevel(node.levels, metadata)
   // After a forced recovery, this node votes alone, but others still belong to its partitions.
   if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
@@ -94,6 +94,7 @@ export async function startNode(node: StartingNode): Promise<void> {
   if (!isLate) beginFollowing(node)
   if (!quorum) await Promise.all([protectOriginal(options, opened), node.producerIds.skipLost()])
   await (quorum ? join(node, quorum, opened, replica) : node.registration.registerAlone())
+  await settleKept(node, opened)
   await forgetCopy(directories)
   if (isLate) await openLate(node, holder)
   await node.lostReplicas?.start()
@@ -161,8 +162,8 @@ async function join(
   opened: OpenMetadata,
   replica: Replica,
 ): Promise<void> {
-  const { log: metadataLog, holder, knownTopics } = opened
-  const { options, registration, partitions, firstLeaders } = node
+  const { holder, knownTopics } = opened
+  const { options, registration, firstLeaders } = node
   const { leaders } = quorum.replicas
   leaders.onChange.subscribe((topicId, index, _, leader) => {
     if (leader) firstLeaders.found(topicId, index)
@@ -175,8 +176,22 @@ async function join(
   await quorum.open(replica, registration.image, !knownTopics)
   await registration.done
   quorum.isStarting = false
-  for (const directory of options.directories)
-    await directory.settleUnknown(one => fateOfUnknown({ partitions, metadataLog }, one, directory))
+}
+
+/** Decides about the replicas that `settle` has kept, and ends interrupted moves. The metadata is current. */
+async function settleKept({ options, partitions }: StartingNode, { log: metadataLog }: OpenMetadata) {
+  const { directories, metadata } = options
+  for (const directory of directories) {
+    const fate = (one: ReplicaCheckpoint) => fateOfUnknown({ partitions, metadataLog }, one, directory)
+    await directory.settleUnknown(fate, () => metadata.place)
+    for (const one of directory.replicas)
+      if (one.isMoving && partitions.isListed(one, directory))
+        await directory.catalogue.endMove(one, metadata.place)
+  }
+}
+
+function hasInterruptedMove({ replicas }: LogDirectory): boolean {
+  return [...replicas].some(({ isMoving }) => isMoving)
 }
 
 /** Connects the node with its replica of the metadata log. Called again if that replica is replaced. */

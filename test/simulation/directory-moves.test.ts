@@ -4,11 +4,13 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
+import { readIfExists } from '../../src/base/disk.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
-const DIRECTORIES = ['/data/a', '/data/b']
+/** The first directory contains the metadata log. */
+const DIRECTORIES = ['/data/a', '/data/b', '/data/c']
 const OPTIONS = { brokers: 3, settings: { 'log.dirs': DIRECTORIES.join() } }
 
 /** The move of the only replica of a partition. */
@@ -16,7 +18,8 @@ class Move {
   readonly nodeId: number
   readonly #cluster: SimulatedCluster
   readonly #acknowledged: string[] = []
-  #target = ''
+  source = ''
+  target = ''
 
   constructor(cluster: SimulatedCluster, isController: boolean) {
     this.#cluster = cluster
@@ -35,19 +38,48 @@ class Move {
 
   get isCopied(): boolean {
     const { directories } = this.#cluster.brokers.get(this.nodeId)!.context
-    return directories.some(one => one.root === this.#target && one.holds(this.partition.log.identity))
+    return directories.some(one => one.root === this.target && one.holds(this.partition.log.identity))
+  }
+
+  get hasTwoCopies(): boolean {
+    const { directories } = this.#cluster.brokers.get(this.nodeId)!.context
+    return directories.filter(one => one.findLog(this.partition.log.identity)).length === 2
   }
 
   get isDone(): boolean {
-    return this.partition.log.root === this.#target
+    return this.partition.log.root === this.target
   }
 
-  async begin(): Promise<void> {
+  get host() {
+    return this.#cluster.hosts.get(this.nodeId)!
+  }
+
+  async begin(source = '/data/b', target = '/data/a'): Promise<void> {
     await this.#cluster.createTopic('t', [[this.nodeId]])
+    await this.#moveTo(source)
+    await this.#cluster.until(() => this.node.moves.count === 0)
     await this.write('before')
-    this.#target = DIRECTORIES.find(root => root !== this.partition.log.root)!
-    const dirs = [{ path: this.#target, topics: [{ name: 't', partitions: [0] }] }]
+    await this.#cluster.pause(2_000)
+    this.source = source
+    await this.#moveTo(target)
+  }
+
+  async #moveTo(path: string): Promise<void> {
+    this.target = path
+    const dirs = [{ path, topics: [{ name: 't', partitions: [0] }] }]
     await this.#cluster.ask(this.nodeId, AlterReplicaLogDirs, { dirs })
+  }
+
+  /** Returns the folders of the partition that contain its first record, whatever their names are. */
+  async copies(): Promise<string[]> {
+    const { disk } = this.host
+    const copies = []
+    for (const root of DIRECTORIES)
+      for (const name of await disk.list(root).catch(() => [])) {
+        const segment = await readIfExists(disk, `${root}/${name}/00000000000000000000.log`).catch(() => {})
+        if (name.startsWith('t-0') && segment?.includes('before')) copies.push(`${root}/${name}`)
+      }
+    return copies
   }
 
   async write(value: string): Promise<void> {
@@ -68,6 +100,27 @@ class Move {
   }
 }
 
+/** Plays a move again and again, and cuts the power a little later each time after the copy is made. */
+async function interruptAtEachMoment(
+  { brokers = 3, isController = false, source = '/data/b', target = '/data/c' },
+  goOn: (move: Move, cluster: SimulatedCluster, hasTwoCopies: boolean) => Promise<void>,
+): Promise<void> {
+  let hadTwoCopies = false
+  for (let ms = 0, isDone = false; !isDone; ms += 3)
+    await SimulatedCluster.playOn({ ...OPTIONS, brokers }, async cluster => {
+      const move = new Move(cluster, isController || brokers === 1)
+      await move.begin(source, target)
+      while (!move.isCopied) await cluster.pause(1)
+      await cluster.pause(ms)
+      isDone = move.node.moves.count === 0
+      const hasTwoCopies = move.hasTwoCopies
+      hadTwoCopies ||= hasTwoCopies
+      move.host.cutPower()
+      await goOn(move, cluster, hasTwoCopies)
+    })
+  expect(hadTwoCopies).toBe(true)
+}
+
 describe.each([
   ['the controller', true],
   ['another broker', false],
@@ -82,16 +135,59 @@ describe.each([
       await move.expectSurvivesPowerLoss()
     }))
 
-  test('at any moment after it has made the copy', async () => {
-    for (let ms = 0, isDone = false; !isDone; ms += 3)
-      await SimulatedCluster.playOn(OPTIONS, async cluster => {
-        const move = new Move(cluster, isController)
-        await move.begin()
-        while (!move.isCopied) await cluster.pause(1)
-        await cluster.pause(ms)
-        isDone = move.node.moves.count === 0
+  test('at any moment after it has made the copy, and is left with one copy', () =>
+    interruptAtEachMoment({ isController, target: '/data/a' }, async move => {
+      await move.expectSurvivesPowerLoss()
+      expect(await move.copies()).toHaveLength(1)
+    }))
+})
+
+describe.each([1, 3])('after an interrupted move on one of %i brokers', brokers => {
+  test.each([
+    ['/data/b', '/data/a'],
+    ['/data/c', '/data/b'],
+  ])('from %s to %s, a second crash while a copy is deleted loses nothing', (source, target) =>
+    interruptAtEachMoment({ brokers, source, target }, async (move, cluster) => {
+      let isOver = false
+      move.host.beforeChange = path => {
+        if (!/\/t-0\..*-delete$/.test(path)) return
+        isOver = true
+        move.host.beforeChange = undefined
+        move.host.kill()
+      }
+      const end = () => {
+        isOver = true
+      }
+      cluster.start(move.nodeId).then(end, end)
+      await cluster.until(() => isOver)
+      move.host.beforeChange = undefined
+      await move.expectSurvivesPowerLoss()
+    }),
+  )
+
+  describe.each(['source', 'target'] as const)('and a fault of its %s', side => {
+    test('a start without that directory in log.dirs loses nothing', () =>
+      interruptAtEachMoment({ brokers }, async (move, cluster) => {
+        await cluster.start(move.nodeId, { 'log.dirs': DIRECTORIES.filter(one => one !== move[side]).join() })
+        await cluster.pause(2_000)
         await move.expectSurvivesPowerLoss()
-      })
+      }))
+
+    test.each([
+      ['the whole directory', ''],
+      ['the folder of the partition', '/t-0'],
+    ])('the records are served, or the other copy is kept, if %s is lost', (_, folder) =>
+      interruptAtEachMoment({ brokers }, async (move, cluster, hasTwoCopies) => {
+        const other = side === 'source' ? move.target : move.source
+        if (!hasTwoCopies) return
+        move.host.loseFolder(move[side] + folder)
+        await cluster.start(move.nodeId)
+        await cluster.pause(2_000)
+        // The journal may still contain all records of a lost folder.
+        if (move.node.partitions.find('t', 0)?.log.isUsable) await move.expectSurvivesPowerLoss()
+        else expect((await move.copies()).filter(path => path.startsWith(other))).toHaveLength(1)
+      }),
+    )
   })
 })
 

@@ -9,14 +9,12 @@ import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Controller, TopicPartitionReplica } from '../controller/controller.ts'
-import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partition } from './partition.ts'
 import { UnknownOutcomeError } from './replica-moves.ts'
 
 export interface MoveRecorderOptions {
   nodeId: number
-  metadata: MetadataImage
   controller: Controller
   log: () => MetadataLog
   /** Returns the log directory that has the metadata log. */
@@ -36,15 +34,12 @@ export class MoveRecorder {
   }
 
   async record(partition: Partition, from: LogDirectory, to: LogDirectory): Promise<void> {
-    const { nodeId, metadata, log } = this.#options
+    const { nodeId, log } = this.#options
     const { topicId, index: partitionIndex } = partition
     const replica = { nodeId, topicId, partitionIndex }
     const { isServing, isReplicated } = log().replica
     if (isServing && !isReplicated) await this.#change(replica, from, to)
     else await this.#report(replica, to)
-    // Nothing waits for this write, because the partition must use the new log before the metadata changes
-    // again. If the write fails, the directory goes offline, and reports the error itself.
-    to.catalogue.confirmMove(partition.log.identity, metadata.place!).catch(() => {})
   }
 
   async #report(replica: TopicPartitionReplica, to: LogDirectory): Promise<void> {

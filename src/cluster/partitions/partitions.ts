@@ -187,6 +187,17 @@ export class Partitions {
     return home !== undefined && home.directory === directory
   }
 
+  /** Returns whether the metadata lists a replica on this node, but its directory has no usable log of it. */
+  isMissing(identity: LogIdentity): boolean {
+    const topic = this.#metadata.findTopicById(identity.topicId.toString('base64url'))
+    const image = topic?.partitions[identity.partition]
+    if (!topic || image?.incarnation !== identity.incarnation) return false
+    const home = this.#homeOf(topic, identity.partition)
+    if (!home) return replicasOf(image).some(({ nodeId }) => nodeId === this.#nodeId)
+    const log = home.directory?.findLog(identity)
+    return !log || log.damage !== undefined
+  }
+
   /**
    * Returns whether a replica that the metadata lists is an old copy, without which the others have gone on.
    */

@@ -7,12 +7,16 @@
  *
  * The move is complete when that record is durable. If the broker restarts earlier, it deletes the copy. If
  * it restarts later, it deletes the old folder. In a cluster, only the other nodes may know which is
- * the case, so a node that finds both copies starts late (`startup.ts`). See docs/decisions/durability.md.
+ * the case, so a node that finds a copy with `isMoving` starts late (`startup.ts`). See
+ * docs/decisions/durability.md.
+ *
+ * Invariant: while the metadata may name either directory, both copies have `isMoving` on disk.
  */
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { CopyStoppedError, type ReplicaCopy } from '../../storage/directory/replica-copy.ts'
+import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Partition } from './partition.ts'
 
@@ -139,13 +143,16 @@ export class ReplicaMoves {
 
   async #copy(move: Move, source: LogDirectory): Promise<void> {
     const { partition, directory } = move
+    const { identity } = partition.log
     const copy = await directory.beginCopy(partition.log)
     move.copy = copy
     if (move.isStopped) copy.stop()
     try {
       while ((await copy.catchUp()) > FINAL_BYTES);
+      await source.catalogue.beginMove(identity)
       await partition.whileQuiet(() => this.#swap(move, copy, source))
     } catch (error) {
+      if (!(error instanceof UnknownOutcomeError)) this.#end(source, identity)
       await copy.discard().catch(() => {}) // if this fails, the next start deletes the copy
       throw error
     }
@@ -166,9 +173,18 @@ export class ReplicaMoves {
       else await directory.removeLog(log.identity)
       throw error
     }
+    this.#end(directory, log.identity)
     moved.configure(log.settings) // the settings may have changed during the copy
     partition.moveTo(directory, moved)
     this.#options.onMoved(partition)
+  }
+
+  /**
+   * Nothing waits for this write, because the partition must use the right log before the metadata changes
+   * again. If the write fails, the directory goes offline, and reports the error itself.
+   */
+  #end(home: LogDirectory, identity: LogIdentity): void {
+    home.catalogue.endMove(identity, this.#options.newestRecord()).catch(() => {})
   }
 
   #reportLeftover(source: LogDirectory, name: string, error: unknown): void {
@@ -186,14 +202,6 @@ export class ReplicaMoves {
       `could not move ${name} to ${directory.root}: ${String(error)}`,
     )
   }
-}
-
-/** Returns whether a move was interrupted after its copy, so that two directories have the same replica. */
-export function hasInterruptedMove(directories: readonly LogDirectory[]): boolean {
-  return directories.some((directory, i) => {
-    const earlier = directories.slice(0, i)
-    return i > 0 && [...directory.replicas].some(replica => earlier.some(other => other.holds(replica)))
-  })
 }
 
 function stop(move: Move): void {

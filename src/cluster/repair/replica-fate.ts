@@ -21,7 +21,8 @@ export function fateOf(
   // Early versions did not store `addedAt`. The metadata log still has the id of a deleted topic.
   const isKnown = addedAt ? metadataLog.includes(addedAt) : knownTopics.has(topicId.toString('base64url'))
   if (!isKnown) return 'keep'
-  return partitions.isPassedOver(replica, replica.voters) ? 'stray' : 'remove'
+  const isLastCopy = replica.isMoving && partitions.isMissing(replica)
+  return isLastCopy || partitions.isPassedOver(replica, replica.voters) ? 'stray' : 'remove'
 }
 
 /** Decides about a replica that the metadata did not know at the start. */

@@ -159,10 +159,11 @@ export function parseReplica(bytes: Buffer): ReplicaCheckpoint {
 }
 
 /** The content of a HARD_STATE entry in the journal. */
-type HardStateNote = ReplicaHardState & Pick<ReplicaCheckpoint, 'addedAt' | 'jump'>
+type HardStateNote = ReplicaHardState & Pick<ReplicaCheckpoint, 'addedAt' | 'isMoving' | 'jump'>
 
-export function formatHardState({ term, vote, voters, termStart, addedAt, jump }: HardStateNote): Buffer {
-  return Buffer.from(JSON.stringify({ term, vote, voters, termStart, addedAt, jump }))
+export function formatHardState(note: HardStateNote): Buffer {
+  const { term, vote, voters, termStart, addedAt, isMoving, jump } = note
+  return Buffer.from(JSON.stringify({ term, vote, voters, termStart, addedAt, isMoving, jump }))
 }
 
 export function parseHardState(bytes: Buffer): HardStateNote {

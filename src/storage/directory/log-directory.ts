@@ -294,7 +294,7 @@ export class LogDirectory {
   }
 
   /** The entries of the replicas. They describe the files as of the last checkpoint. */
-  get catalogue(): Pick<ReplicaCatalogue, 'find' | 'changeJump' | 'confirmMove' | 'skipTermsTo'> {
+  get catalogue(): Pick<ReplicaCatalogue, 'find' | 'changeJump' | 'beginMove' | 'endMove' | 'skipTermsTo'> {
     return this.#catalogue
   }
 
@@ -430,16 +430,19 @@ export class LogDirectory {
   }
 
   /**
-   * Decides again about the replicas that the metadata did not know at the start, after newer records of the
-   * metadata log have arrived from other brokers.
+   * Decides about the replicas that `settle` has kept, once the metadata is current and the logs are open.
+   * `followed` is the newest record of the metadata log.
    */
-  async settleUnknown(fateOf: (replica: ReplicaCheckpoint) => ReplicaDisposition): Promise<void> {
+  async settleUnknown(
+    fateOf: (replica: ReplicaCheckpoint) => ReplicaDisposition,
+    followed: () => OffsetAndEpoch | undefined,
+  ): Promise<void> {
     for (const [name, replica] of [...this.#unknown]) {
       const fate = fateOf(replica)
       if (fate === 'keep') this.#folders.warnOfUnknown(replica)
       if (fate !== 'remove' && fate !== 'stray') continue
       this.#unknown.delete(name)
-      await this.removeLog(replica, undefined, fate === 'stray' ? fate : undefined)
+      await this.removeLog(replica, followed(), fate === 'stray' ? fate : undefined)
     }
   }
 
@@ -495,7 +498,6 @@ export class LogDirectory {
     const { folder, hasFolder } = await this.openLog(replica, replica.topic, KEEP_EVERYTHING)
     if (hasFolder) this.#folders.recordName(folder)
     this.#unknown.set(this.#nameOnDisk(folder), replica)
-    if (!this.followsOthers) this.#folders.warnOfUnknown(replica)
   }
 
   /**

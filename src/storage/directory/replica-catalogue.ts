@@ -77,27 +77,28 @@ export class ReplicaCatalogue {
   #learn(key: string, entry: JournalEntry): void {
     const { kind, epoch, offset, bytes } = entry
     const known = this.#removed.has(key) ? undefined : this.#replicas.get(key)
-    if (
-      kind === JournalEntryKind.ADDED ||
-      kind === JournalEntryKind.PLACED ||
-      kind === JournalEntryKind.REMOVED
-    )
-      this.#followedTo = Math.max(this.#followedTo, offset)
-    if (kind === JournalEntryKind.HARD_STATE && known) {
-      const next = { ...known, ...parseHardState(bytes) }
-      this.#replicas.set(key, next)
-      const { offset: addedAt } = next.addedAt ?? NOT_FOLLOWED
-      const isMoveConfirmed = addedAt > (known.addedAt ?? NOT_FOLLOWED).offset
-      if (isMoveConfirmed) this.#followedTo = Math.max(this.#followedTo, addedAt)
-    }
+    const isAddition = kind === JournalEntryKind.ADDED || kind === JournalEntryKind.PLACED
+    if (isAddition || kind === JournalEntryKind.REMOVED) this.#follow(offset)
+    if (kind === JournalEntryKind.HARD_STATE && known) this.#update({ ...known, ...parseHardState(bytes) })
     if (kind === JournalEntryKind.REMOVED && this.#replicas.has(key)) this.#removed.add(key)
-    if (known || (kind !== JournalEntryKind.ADDED && kind !== JournalEntryKind.PLACED)) return
+    if (known || !isAddition) return
     this.#removed.delete(key)
     const added = () => ({
       ...newReplica(copyIdentity(entry), bytes.toString()),
       addedAt: { term: epoch, offset },
     })
     this.#replicas.set(key, kind === JournalEntryKind.ADDED ? added() : parseReplica(bytes))
+  }
+
+  #follow(offset: number): void {
+    this.#followedTo = Math.max(this.#followedTo, offset)
+  }
+
+  /** Replaces the entry of a replica. The end of a move counts as an addition to this directory. */
+  #update(replica: ReplicaCheckpoint): void {
+    if (this.find(replica)!.isMoving && !replica.isMoving)
+      this.#follow((replica.addedAt ?? NOT_FOLLOWED).offset)
+    this.set(replica)
   }
 
   /**
@@ -185,7 +186,7 @@ export class ReplicaCatalogue {
     const { term: epoch, offset } = replica.addedAt ?? NOT_FOLLOWED
     this.#removed.delete(identityKey(replica))
     this.set(replica)
-    this.#followedTo = Math.max(this.#followedTo, offset)
+    this.#follow(offset)
     const kind = hasFiles ? JournalEntryKind.PLACED : JournalEntryKind.ADDED
     const bytes = hasFiles ? formatReplica(replica) : Buffer.from(replica.topic)
     try {
@@ -203,7 +204,7 @@ export class ReplicaCatalogue {
   async beginRemoval(replica: ReplicaCheckpoint, followed = NOT_FOLLOWED): Promise<void> {
     const { term: epoch, offset } = followed
     this.markRemoved(replica)
-    this.#followedTo = Math.max(this.#followedTo, offset)
+    this.#follow(offset)
     await this.#journal!.write(replica, { ...NO_PLACE, kind: JournalEntryKind.REMOVED, epoch, offset })
   }
 
@@ -225,15 +226,19 @@ export class ReplicaCatalogue {
     return this.#persist({ ...replica, term, vote, voters, termStart })
   }
 
-  /**
-   * Sets `addedAt` of a replica that has moved to this directory. It was copied before the metadata could
-   * record the move.
-   */
-  async confirmMove(identity: LogIdentity, followed: OffsetAndEpoch): Promise<void> {
+  /** Notes that the metadata may soon name another directory for a replica. Resolves when durable. */
+  async beginMove(identity: LogIdentity): Promise<void> {
     const replica = this.find(identity)
-    if (!replica) return
-    this.#followedTo = Math.max(this.#followedTo, followed.offset)
-    await this.#persist({ ...replica, addedAt: followed })
+    if (replica) await this.#persist({ ...replica, isMoving: true })
+  }
+
+  /**
+   * Notes that a move has ended with the replica in this directory, whether it has arrived or stayed.
+   * `followed` is the newest record of the metadata log. Resolves when durable.
+   */
+  async endMove(identity: LogIdentity, followed: OffsetAndEpoch | undefined): Promise<void> {
+    const replica = this.find(identity)
+    if (replica?.isMoving) await this.#persist({ ...replica, isMoving: false, addedAt: followed })
   }
 
   /** Notes that the counters of a replica must jump, or with null that they have. Resolves when durable. */
@@ -242,11 +247,9 @@ export class ReplicaCatalogue {
     if (replica) await this.#persist({ ...replica, jump })
   }
 
-  /**
-   * Stores a replica whose hard state, `addedAt` or `jump` has changed. Resolves when the change is durable.
-   */
+  /** Stores a change of the fields that a HARD_STATE entry contains. Resolves when it is durable. */
   async #persist(replica: ReplicaCheckpoint): Promise<void> {
-    this.set(replica)
+    this.#update(replica)
     const write = () => {
       const fields = { ...NO_PLACE, kind: JournalEntryKind.HARD_STATE, epoch: replica.term }
       return this.#journal!.write(replica, fields, formatHardState(replica))

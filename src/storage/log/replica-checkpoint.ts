@@ -70,6 +70,11 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
    * replicas that older versions have added.
    */
   addedAt?: OffsetAndEpoch | undefined
+  /**
+   * True in both copies of a replica that moves between log directories, until the metadata has decided for
+   * one of them. Either copy may be the only one that a start finds.
+   */
+  isMoving?: boolean | undefined
   /** Null after the jump. A note in the journal can then replace a jump that the checkpoint still has. */
   jump?: PendingJump | null | undefined
   startOffset: number
