@@ -7,7 +7,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
+import { pick, SeededRandom } from '../../src/base/random.ts'
 import { isReassigning, nodesOf } from '../../src/cluster/metadata/metadata-image.ts'
 import type { Replica } from '../../src/cluster/replica/replica.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
@@ -45,8 +45,8 @@ class IdleRun {
     }
     await cluster.pause(2_000)
     for (let steps = 3 + this.#random.below(14); steps > 0; steps--) {
-      this.#pick(this.#steps)(this.#pick(cluster.nodes))
-      await cluster.pause(this.#random.below(this.#pick(GAP_MS)))
+      pick(this.#random, this.#steps)(pick(this.#random, cluster.nodes))
+      await cluster.pause(this.#random.below(pick(this.#random, GAP_MS)))
     }
     await Promise.all(this.#faults)
     for (let ms = 0; ms < SETTLE_MS && (await this.#findUnrest()).length > 0; ms += 2_000);
@@ -82,7 +82,9 @@ class IdleRun {
   #moveToDirectory(nodeId: number): void {
     const topics = this.#someTopics().map(name => ({ name, partitions: [0] }))
     this.#send(
-      this.#cluster.ask(nodeId, AlterReplicaLogDirs, { dirs: [{ path: this.#pick(DIRECTORIES), topics }] }),
+      this.#cluster.ask(nodeId, AlterReplicaLogDirs, {
+        dirs: [{ path: pick(this.#random, DIRECTORIES), topics }],
+      }),
     )
   }
 
@@ -92,7 +94,7 @@ class IdleRun {
   }
 
   #stall(nodeIds: readonly number[]): void {
-    const ms = this.#pick(FAULT_MS)
+    const ms = pick(this.#random, FAULT_MS)
     for (const id of nodeIds)
       this.#whileAway(id, async () => {
         const { clock } = this.#cluster.hosts.get(id)!
@@ -104,17 +106,20 @@ class IdleRun {
 
   #cutLink(nodeId: number): void {
     const { network } = this.#cluster.simulation
-    const other = this.#pick(this.#cluster.nodes.filter(id => id !== nodeId))
+    const other = pick(
+      this.#random,
+      this.#cluster.nodes.filter(id => id !== nodeId),
+    )
     const ends = [`broker-${nodeId}`, `broker-${other}`] as const
     network.cut(...ends, { oneWay: this.#random.below(2) === 0 })
-    this.#faults.push(this.#cluster.pause(this.#pick(FAULT_MS)).then(() => network.heal(...ends)))
+    this.#faults.push(this.#cluster.pause(pick(this.#random, FAULT_MS)).then(() => network.heal(...ends)))
   }
 
   #restart(nodeId: number, end: () => Promise<void> | void): void {
     this.#whileAway(nodeId, async () => {
       await end()
       this.#cluster.hosts.get(nodeId)!.kill()
-      await this.#cluster.pause(this.#pick(FAULT_MS))
+      await this.#cluster.pause(pick(this.#random, FAULT_MS))
       await this.#cluster.start(nodeId)
     })
   }
@@ -168,7 +173,7 @@ class IdleRun {
 
   get #controller(): number {
     const { nodes } = this.#cluster
-    return nodes.find(id => !this.#away.has(id) && this.#node(id).isController) ?? this.#pick(nodes)
+    return nodes.find(id => !this.#away.has(id) && this.#node(id).isController) ?? pick(this.#random, nodes)
   }
 
   #node(id: number) {
@@ -185,10 +190,6 @@ class IdleRun {
 
   #someTopics(): string[] {
     return TOPICS.filter(() => this.#random.below(2) === 0)
-  }
-
-  #pick<T>(choices: readonly T[]): T {
-    return choices[this.#random.below(choices.length)]!
   }
 }
 
