@@ -261,7 +261,7 @@ function addPiece(
 
 /**
  * Returns the empty slice of a read that has reached the end of a file. Throws if the segment should have the
- * offset, because a file that was cut between two batches has no other sign of damage.
+ * offset.
  */
 async function atEnd(
   segment: LogSegment,
@@ -269,10 +269,9 @@ async function atEnd(
   offset: number,
   empty: FileSlice,
 ): Promise<FileSlice> {
-  if (fileEnd !== segment.sizeBytes) return empty
-  const end = await segment.expectedEnd(offset)
-  if (end >= (segment.endOffset ?? 0)) return empty
-  throw new CorruptionError(segment.path, fileEnd, `offset ${end} is missing`)
+  const lostEnd = fileEnd === segment.sizeBytes && (await segment.findLostEnd(offset))
+  if (lostEnd) throw lostEnd
+  return empty
 }
 
 interface PieceBounds {

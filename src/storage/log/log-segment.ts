@@ -229,7 +229,7 @@ export class LogSegment {
    */
   async largestTimestamp(): Promise<{ timestamp: number; offset: number }> {
     if (this.#indexDamage) throw this.#indexDamage
-    if (this.sizeBytes === 0) this.#timesDamage = await this.#findLostEnd(this.baseOffset)
+    if (this.sizeBytes === 0) this.#timesDamage = await this.findLostEnd(this.baseOffset)
     else if (!this.#knowsTimes && !this.#timesDamage) await this.#learnTimes()
     if (this.#timesDamage) throw this.#timesDamage
     return { timestamp: this.maxTimestamp, offset: this.maxTimestampOffset }
@@ -299,14 +299,18 @@ export class LogSegment {
       if (error instanceof CorruptionError || error instanceof KafkaError) return false
       throw error
     }
-    return !(await this.#findLostEnd(offset))
+    return !(await this.findLostEnd(offset))
   }
 
-  /** Returns an error if the segment is sealed, and its batches must not end at `offset`. */
-  async #findLostEnd(offset: number): Promise<CorruptionError | undefined> {
-    const { endOffset = offset } = this
-    if (offset >= endOffset || (await this.expectedEnd(offset)) >= endOffset) return undefined
-    return new CorruptionError(this.path, this.sizeBytes, `offsets ${offset} to ${endOffset - 1} are missing`)
+  /**
+   * Returns an error if batches that end at `offset` do not reach `endOffset`. A file that was cut between
+   * two batches has no other sign of damage.
+   */
+  async findLostEnd(offset: number, endOffset = this.endOffset): Promise<CorruptionError | undefined> {
+    if (endOffset === undefined || offset >= endOffset) return undefined
+    const end = await this.expectedEnd(offset)
+    if (end >= endOffset) return undefined
+    return new CorruptionError(this.path, this.sizeBytes, `offset ${end} is missing`)
   }
 
   /**
@@ -572,7 +576,7 @@ export class LogSegment {
       fresh.indexBatch(buffer, at, position, this.#environment.indexIntervalBytes)
       offset = lastOffsetOf(buffer, at) + 1
     }
-    this.#timesDamage = end ? undefined : await this.#findLostEnd(offset)
+    this.#timesDamage = end ? undefined : await this.findLostEnd(offset)
     this.#indexDamage = undefined
     this.#offsets = fresh.#offsets
     this.#times = fresh.#times

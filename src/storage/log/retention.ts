@@ -12,7 +12,6 @@
  * A tiered log has its local limits instead, whatever its policy, and keeps what is not in the bucket.
  */
 import type { AgeOf } from '../../base/retention-clock.ts'
-import { isStorageDamage } from './damaged-segments.ts'
 import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
@@ -167,8 +166,7 @@ export async function readLargestTimestamp(
   try {
     return (await segment.largestTimestamp()).timestamp
   } catch (error) {
-    if (!isStorageDamage(error)) throw error
-    log.damagedSegments.add(segment)
+    if (!log.damagedSegments.report(error, segment)) throw error
     return undefined
   }
 }

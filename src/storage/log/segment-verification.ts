@@ -140,9 +140,8 @@ export async function findFirstDamage(
     }
     const { reason } = await walkSegment({ read: readAll }, walk)
     if (reason) return { position, offset, reason }
-    return (await segment.expectedEnd(offset)) >= to.offset
-      ? undefined
-      : { position, offset, reason: 'the file ends early' }
+    const lostEnd = await segment.findLostEnd(offset, to.offset)
+    return lostEnd && { position, offset, reason: 'the file ends early' }
   } catch (error) {
     if (!isStorageDamage(error)) throw error
     const reason = error instanceof CorruptionError ? error.reason : error.message
