@@ -32,7 +32,7 @@ import { type IndexInterval, OffsetIndex } from './offset-index.ts'
 import { loadGuard, writeGuard } from './segment-guard.ts'
 import { SEGMENT_SUFFIXES, type SegmentStage, type SegmentSuffix, segmentName } from './segment-names.ts'
 import { readLastEntry, TimeIndex } from './time-index.ts'
-import { isTimeEntryValid } from './time-index-check.ts'
+import { findEndIfNewest, hasNewerBatch, isTimeEntryValid } from './time-index-check.ts'
 
 /** Maximum number of positions that a segment remembers for sequential readers; see `cacheNextPosition`. */
 const NEXT_PLACES_MAX = 16
@@ -263,7 +263,10 @@ export class LogSegment {
       last = this.#times!.last
     }
     const offsets = this.#offsets ?? (await this.#readOffsetIndex())
-    if (!last || !offsets || !(await this.#isLargest(last, offsets.lookup(last.offset))))
+    // Either the time index or the segment may have lost its end.
+    const end =
+      last && offsets && (await findEndIfNewest(this, last, offsets.lookup(last.offset), this.sizeBytes))
+    if (!last || end === undefined || (await this.findLostEnd(end)))
       return this.restoreIndexes('the time index does not end with the largest time of the segment')
     this.maxTimestamp = last.timestamp
     this.maxTimestampOffset = last.offset
@@ -281,25 +284,6 @@ export class LogSegment {
       if (error instanceof CorruptionError) return undefined
       throw error
     }
-  }
-
-  /**
-   * Returns whether an entry of the time index is right, and the batches after it are no newer and lead to
-   * the next segment. Either file may have lost its end. Timestamps usually ascend, so few batches are read.
-   */
-  async #isLargest(entry: { timestamp: number; offset: number }, position: number): Promise<boolean> {
-    if (!(await isTimeEntryValid(this, entry, position, this.sizeBytes))) return false
-    let offset = this.baseOffset
-    try {
-      for await (const { buffer, at } of this.batches(position, this.sizeBytes, REBUILD_BYTES)) {
-        if (maxTimestampOf(buffer, at) > entry.timestamp) return false
-        offset = lastOffsetOf(buffer, at) + 1
-      }
-    } catch (error) {
-      if (error instanceof CorruptionError || error instanceof KafkaError) return false
-      throw error
-    }
-    return !(await this.findLostEnd(offset))
   }
 
   /**
@@ -644,7 +628,12 @@ export class LogSegment {
       }
     }
     const from = last ? this.#offsets!.lookup(last.offset) : 0
-    if (isWhole && this.maxTimestamp < (knownTimestamp ?? (await this.#largestIntactIn(from, indexed))))
+    const lacksLargest =
+      isWhole &&
+      (knownTimestamp === undefined
+        ? await hasNewerBatch(this, this.maxTimestamp, from, indexed)
+        : knownTimestamp > this.maxTimestamp)
+    if (lacksLargest)
       await this.restoreIndexes('the time index lacks the largest time of the segment', {
         endOffset,
         position,
@@ -653,19 +642,6 @@ export class LogSegment {
     this.#bytesSinceEntry = position - this.#offsets!.lastPosition
     this.#knowsTimes = true
     return isWhole
-  }
-
-  /** Returns the largest timestamp of the intact batches between two positions, up to the first damage. */
-  async #largestIntactIn(from: number, until: number): Promise<number> {
-    let largest = -1
-    try {
-      for await (const { buffer, at } of this.batches(from, until, REBUILD_BYTES))
-        if (!findCorruption(buffer, at, buffer.length))
-          largest = Math.max(largest, maxTimestampOf(buffer, at))
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    }
-    return largest
   }
 
   /** Works like `loadIndexesUpTo`, but goes on without indexes if damage keeps them from being built. */
