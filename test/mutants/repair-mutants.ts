@@ -79,7 +79,7 @@ export const repairMutants: readonly Mutant[] = [
   {
     breaks: 'retention judges a truncated segment by the timestamps that are left',
     file: 'src/storage/log/log-segment.ts',
-    text: 'if (this.#timesDamage) throw this.#timesDamage',
+    text: 'if (this.#timesState instanceof CorruptionError) throw this.#timesState',
     instead: '',
   },
 ]

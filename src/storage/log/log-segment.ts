@@ -94,8 +94,11 @@ export class LogSegment {
   #loading: Promise<void> | undefined
   /** The damage that has kept the indexes from being built. */
   #indexDamage: CorruptionError | undefined
-  /** The damage that hides timestamps, although the indexes may still lead to the other batches. */
-  #timesDamage: CorruptionError | undefined
+  /**
+   * 'known' if `maxTimestamp` covers all batches. An error is the damage that hides timestamps, although the
+   * indexes may still lead to the other batches.
+   */
+  #timesState: 'unread' | 'known' | CorruptionError = 'unread'
   #learning: Promise<void> | undefined
   #bytesSinceEntry = 0
   /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
@@ -105,11 +108,6 @@ export class LogSegment {
   #indexFiles: { of: OffsetIndex; offsetBytes: number; timeBytes: number } | undefined
   #truncations = 0
   #guard: Promise<SegmentGuard | undefined> | undefined
-  /**
-   * True if `maxTimestamp` covers all batches, because they were all appended or read since the broker
-   * started.
-   */
-  #knowsTimes = false
   /**
    * True if the folder was synced after the file was created. Before this sync, a power cut can remove the
    * file.
@@ -148,7 +146,7 @@ export class LogSegment {
 
   /** True if damage has left the indexes incomplete. Records can then be found only by their offset. */
   get lacksIndexes(): boolean {
-    return (this.#indexDamage ?? this.#timesDamage) !== undefined
+    return this.#indexDamage !== undefined || this.#timesState instanceof CorruptionError
   }
 
   /** Returns the first indexed offset from `offset` on. Undefined if the index in memory has none. */
@@ -229,9 +227,9 @@ export class LogSegment {
    */
   async largestTimestamp(): Promise<{ timestamp: number; offset: number }> {
     if (this.#indexDamage) throw this.#indexDamage
-    if (this.sizeBytes === 0) this.#timesDamage = await this.findLostEnd(this.baseOffset)
-    else if (!this.#knowsTimes && !this.#timesDamage) await this.#learnTimes()
-    if (this.#timesDamage) throw this.#timesDamage
+    if (this.sizeBytes === 0) this.#timesState = (await this.findLostEnd(this.baseOffset)) ?? 'known'
+    if (this.#timesState === 'unread') await this.#learnTimes()
+    if (this.#timesState instanceof CorruptionError) throw this.#timesState
     return { timestamp: this.maxTimestamp, offset: this.maxTimestampOffset }
   }
 
@@ -239,7 +237,7 @@ export class LogSegment {
   #learnTimes(): Promise<void> {
     this.#learning ??= this.#learnTimesOnce()
       .catch(error => {
-        if (error instanceof CorruptionError) this.#timesDamage = error
+        if (error instanceof CorruptionError) this.#timesState = error
         throw error
       })
       .finally(() => {
@@ -270,7 +268,7 @@ export class LogSegment {
       return this.restoreIndexes('the time index does not end with the largest time of the segment')
     this.maxTimestamp = last.timestamp
     this.maxTimestampOffset = last.offset
-    this.#knowsTimes = true
+    this.#timesState = 'known'
   }
 
   /** Returns undefined if the file is missing or damaged. */
@@ -489,7 +487,6 @@ export class LogSegment {
    */
   truncate(offset: number, sizeBytes: number, times: SegmentTimes): void {
     this.#truncations++
-    this.#timesDamage = undefined
     this.#indexedBytes = -Infinity
     this.#offsets?.truncateTo(offset)
     this.#times?.truncateTo(offset)
@@ -499,6 +496,7 @@ export class LogSegment {
     this.firstTimestamp = times.first
     this.maxTimestamp = times.max
     this.maxTimestampOffset = times.maxOffset
+    this.#timesState = 'known'
     this.#bytesSinceEntry = sizeBytes - (this.#offsets?.lastPosition ?? 0)
   }
 
@@ -560,7 +558,7 @@ export class LogSegment {
       fresh.indexBatch(buffer, at, position, this.#environment.indexIntervalBytes)
       offset = lastOffsetOf(buffer, at) + 1
     }
-    this.#timesDamage = end ? undefined : await this.findLostEnd(offset)
+    this.#timesState = end ? 'known' : ((await this.findLostEnd(offset)) ?? 'known')
     this.#indexDamage = undefined
     this.#offsets = fresh.#offsets
     this.#times = fresh.#times
@@ -568,7 +566,6 @@ export class LogSegment {
     this.firstTimestamp = fresh.firstTimestamp
     this.maxTimestamp = fresh.maxTimestamp
     this.maxTimestampOffset = fresh.maxTimestampOffset
-    this.#knowsTimes = true
   }
 
   /**
@@ -581,7 +578,7 @@ export class LogSegment {
     this.maxTimestamp = -1
     this.maxTimestampOffset = -1
     this.#bytesSinceEntry = 0
-    this.#knowsTimes = true
+    this.#timesState = 'known'
   }
 
   /**
@@ -591,7 +588,6 @@ export class LogSegment {
    * a time index that has lost its end. Without it, the batches after the index's last entry are read.
    */
   async loadIndexesUpTo(endOffset: number, position: number, knownTimestamp?: number): Promise<boolean> {
-    this.#timesDamage = undefined
     if (position === 0) {
       this.startIndexes()
       return true
@@ -640,7 +636,7 @@ export class LogSegment {
       })
     this.firstTimestamp = maxTimestampOf(await this.read(0, BATCH_HEADER_BYTES), 0)
     this.#bytesSinceEntry = position - this.#offsets!.lastPosition
-    this.#knowsTimes = true
+    this.#timesState = 'known'
     return isWhole
   }
 
