@@ -233,6 +233,12 @@ export class LogSegment {
     return { timestamp: this.maxTimestamp, offset: this.maxTimestampOffset }
   }
 
+  /** Returns the largest timestamp if it is known without a read, and a batch below `offset` has it. */
+  knownTimestampBelow(offset: number): number | undefined {
+    const isKnown = this.#timesState === 'known' && !this.#indexDamage
+    return isKnown && this.maxTimestampOffset < offset ? this.maxTimestamp : undefined
+  }
+
   /** Remembers a failure, so that clients cannot make the broker read a damaged segment again and again. */
   #learnTimes(): Promise<void> {
     this.#learning ??= this.#learnTimesOnce()

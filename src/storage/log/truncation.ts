@@ -87,7 +87,9 @@ async function truncateFiles(
   const last = new LogSegment(environment, log.path, old.baseOffset)
   last.sizeBytes = position
   await removeFromDisk(environment, last, true, gone)
-  const isWhole = await last.loadIndexesDespiteDamage(endOffset, position)
+  // This saves reading a long run of equal timestamps. In a damaged segment, it may not be the largest one.
+  const knownTimestamp = log.damagedSegments.has(old) ? undefined : old.knownTimestampBelow(endOffset)
+  const isWhole = await last.loadIndexesDespiteDamage(endOffset, position, knownTimestamp)
   log.endAt(last, endOffset)
   if (!isWhole || log.damagedSegments.has(old)) log.damagedSegments.add(last)
 }
