@@ -5,6 +5,7 @@
  */
 import { expect, test, vi } from 'vitest'
 import { OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
+import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { objectStore } from '../../src/services/objects/definition.ts'
 import * as objects from '../../src/services/objects/objects.ts'
 import type { BucketLog } from '../../src/services/objects/state/machine.ts'
@@ -110,6 +111,16 @@ class Scene {
     await bucket.write('deleteObject', { key: 'churn', cause })
   }
 
+  /** Leaves a log whose newest records are tombstones, and waits until the leader has dropped them. */
+  async collectEnd(): Promise<void> {
+    const bucket = await this.bucket()
+    const keys = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(1_000, '-'))
+    await Promise.all(keys.map(key => this.put(bucket, key, 1)))
+    await Promise.all(keys.map(key => bucket.write('deleteObject', { key, cause })))
+    await this.outliveReceipts()
+    await this.shrinks(this.leader, 1_000)
+  }
+
   async shrinks(nodeId: number, bytes = MIB / 8): Promise<void> {
     for (let waited = 0; waited < 60 && this.partition(nodeId).log.sizeBytes >= bytes; waited++)
       await this.cluster.pause(1_000)
@@ -155,6 +166,30 @@ test('a tombstone stays while an earlier segment has its key, so a rebuilt index
     await fixture.restartWithoutIndex(1)
     expect(await outcomeOf(fixture.get(await fixture.bucket(1), 'small'))).toBe('NoSuchKey')
     expect(await recordsOf(fixture.broker(1), TOPIC)).toEqual(records)
+  }))
+
+test('a bucket whose newest records were all collected takes writes after its index is rebuilt', () =>
+  Scene.play(1, async fixture => {
+    await fixture.collectEnd()
+    await fixture.restartWithoutIndex(1)
+    const bucket = await fixture.bucket(1)
+    await fixture.put(bucket, 'a', 1)
+    expect(await fixture.get(bucket, 'a')).toBe(1)
+  }))
+
+test('a new replica catches up with an idle bucket whose newest records were all collected', () =>
+  Scene.play(4, async fixture => {
+    await fixture.collectEnd()
+    const { cluster, leader, followers } = fixture
+    const added = cluster.nodes.find(nodeId => !fixture.partition(nodeId))!
+    const { endOffset } = fixture.partition(leader).log
+    const partitions = [{ partitionIndex: 0, replicas: [leader, followers[0]!, added] }]
+    await (await cluster.client.toAny()).request(AlterPartitionReassignments, {
+      timeoutMs: 5_000,
+      topics: [{ name: TOPIC, partitions }],
+    })
+    await cluster.pause(5_000)
+    expect(fixture.partition(added).log.committedEnd).toBe(endOffset)
   }))
 
 test.each([

@@ -14,13 +14,12 @@
  * stay compacted, and the others are unchanged.
  */
 import type { AgeOf } from '../../../base/retention-clock.ts'
-import { batchBytesOf, isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findAborted } from '../aborted-index.ts'
 import type { LogEnvironment } from '../log-environment.ts'
 import type { LogSegment } from '../log-segment.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { AbortedTransaction } from '../producers/aborted-transactions.ts'
-import { type CleaningRules, cleanBatch, emptyBatch } from './cleaner-batch.ts'
+import { type CleaningRules, cleanBatch } from './cleaner-batch.ts'
 import { CleanerTransactions } from './cleaner-transactions.ts'
 import { type CleaningPlan, groupSegments } from './compaction.ts'
 import { addToOffsetMap, type OffsetMap } from './offset-map.ts'
@@ -97,7 +96,7 @@ class CleaningRound {
       result.bytesBefore += group.reduce((sum, segment) => sum + segment.sizeBytes, 0)
       const rules = this.#rules(transactions, Math.min(this.#options.floor, settledEnd))
       const cleaned = await this.#rewriter.rewrite(group, {
-        keep: async (buffer, at) => (await cleanBatch(buffer, at, rules)) ?? this.#keepIfLast(buffer, at),
+        keep: (buffer, at) => cleanBatch(buffer, at, rules),
         takeAborted: () => transactions.takeAborted(),
       })
       result.bytesAfter += cleaned.sizeBytes
@@ -105,15 +104,6 @@ class CleaningRound {
     }
     this.#log.markCleaned(Math.max(this.#log.cleanedTo, Math.min(cleanedTo, settledEnd)))
     return result
-  }
-
-  /**
-   * Returns what stays of a removed batch at the end of the log. Without it, a new replica could not catch up
-   * before the next record is written.
-   */
-  #keepIfLast(buffer: Buffer, at: number): Buffer | undefined {
-    if (lastOffsetOf(buffer, at) + 1 < this.#log.committedEnd) return undefined
-    return isControl(buffer, at) ? buffer.subarray(at, at + batchBytesOf(buffer, at)) : emptyBatch(buffer, at)
   }
 
   /** Returns the offset below which neither this round nor an earlier one passes over a segment. */

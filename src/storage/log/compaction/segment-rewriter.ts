@@ -7,11 +7,12 @@
  *
  * Invariants:
  * - Every batch is checked before it is copied, and keeps its offsets.
+ * - The last committed batch of the log stays, if need be without records, whatever `keep` returns for it.
  * - After a crash or a full disk, the log has either the old segments or the new one; see `cleaner-swap`.
  */
 import { lastingCopyOf } from '../../../base/buffer-pool.ts'
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
-import { baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../../protocol/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findCorruption } from '../../../protocol/record-batch-check.ts'
 import type { SegmentTimes } from '../../journal/flight.ts'
 import { findAborted } from '../aborted-index.ts'
@@ -23,6 +24,7 @@ import { type AbortedTransaction, AbortedTransactions } from '../producers/abort
 import { SEGMENT_SUFFIXES, segmentName } from '../segment-names.ts'
 import type { BatchBoundary } from '../segment-verification.ts'
 import { validateBatchEpoch, type WalkedBatch } from '../segment-walk.ts'
+import { emptyBatch } from './cleaner-batch.ts'
 import { commitSwap, finishSwap } from './cleaner-swap.ts'
 
 export interface RewriteOptions {
@@ -174,7 +176,7 @@ export class SegmentRewriter {
       const writer = new CleanedWriter(file, guard)
       for (const source of batches ? [batches] : group.map(segment => this.batchesOf(segment))) {
         for await (const { buffer, at } of source) {
-          const kept = await keep(buffer, at)
+          const kept = (await keep(buffer, at)) ?? this.#keepIfLast(buffer, at)
           if (!kept) continue
           if (writer.end + kept.length > bytesMax) throw new NoRoomError(cleaned.path)
           cleaned.indexBatch(kept, 0, writer.end, this.#log.settings.indexIntervalBytes)
@@ -192,6 +194,15 @@ export class SegmentRewriter {
     const bytes = guard.format(cleaned.endOffset)
     await this.#writeSynced(`${cleaned.file('.guard')}.cleaned`, bytes)
     return endOffset
+  }
+
+  /**
+   * Returns what stays of a removed batch at the end of the log. Without it, a new replica could not catch up
+   * before the next record is written.
+   */
+  #keepIfLast(buffer: Buffer, at: number): Buffer | undefined {
+    if (lastOffsetOf(buffer, at) + 1 < this.#log.committedEnd) return undefined
+    return isControl(buffer, at) ? buffer.subarray(at, at + batchBytesOf(buffer, at)) : emptyBatch(buffer, at)
   }
 
   /**
