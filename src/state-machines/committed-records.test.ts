@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { append, openOneLog, rollWith } from '../../test/support/fixtures/one-log.ts'
 import { serve } from '../../test/support/fixtures/one-partition.ts'
 import { isTransactionMarker } from '../protocol/logged-entry.ts'
+import { SegmentRewriter } from '../storage/log/compaction/segment-rewriter.ts'
 import { readCommittedRecords } from './committed-records.ts'
 
 test('a reader goes on where the log begins now if it begins again meanwhile', async () => {
@@ -23,5 +24,24 @@ test('a reader goes on where the log begins now if it begins again meanwhile', a
     }
   })
   expect(parts).toEqual([{ start: 10, end: 11, keys: ['new'] }])
+  await one.close()
+})
+
+test('a reader reaches the committed end of a log that lacks its last batches', async () => {
+  const one = await openOneLog()
+  for (const key of ['kept', 'removed']) await append(one, [{ key, value: '' }])
+  await one.log.rollEarly()
+  const options = { pause: () => undefined, isStopped: () => false }
+  const rewriter = new SegmentRewriter(one.log, one.directory.environment, options)
+  // As in the salvage of a damaged segment, the rewriter never sees the last batch.
+  const batches = rewriter.batchesAt([0])
+  await rewriter.rewrite([one.log.segments[0]!], { batches, keep: buffer => buffer })
+  const parts = await Array.fromAsync(readCommittedRecords(await serve(one), 0), ({ end, entries }) => {
+    return { end, count: entries.length }
+  })
+  expect(parts).toEqual([
+    { end: 1, count: 1 },
+    { end: 2, count: 0 },
+  ])
   await one.close()
 })

@@ -49,7 +49,7 @@ export interface ReplicatedLog {
   readonly term: number
   /**
    * Yields the committed entries from an offset on. If the log begins later, so does the first part. A part
-   * has at least one batch, and further ones up to `partBytes`.
+   * has one batch, and further ones up to `partBytes`. It has none if it only passes removed batches.
    */
   read(fromOffset: number, partBytes?: number): AsyncIterable<CommittedPart>
   /** Calls `notify` whenever the committed end has moved. */
