@@ -23,6 +23,8 @@ const TURN_PIECES = 64
 const AWAITING_TURN_PIECES = 4
 /** Bounds the wait for Node, in case something else in the process keeps the event loop busy. */
 const WAITS_MAX = 10_000
+/** Bounds the pieces at one moment. Work that repeats without a delay would never reach a deadline. */
+const STANDSTILL_PIECES_MAX = 1_000_000
 
 export class Schedule {
   /** Set while work takes time. */
@@ -90,10 +92,18 @@ export class Schedule {
       isSettled = true
     }
     work.then(settle, settle)
+    let [moment, pieces] = [this.#now, 0]
     await this.#runWhile(() => {
       if (isSettled) return false
       if ((this.#events.nextTime ?? Number.POSITIVE_INFINITY) > end + this.#skippedMs) {
         throw new Error(`the work is not finished after ${msMax} ms of simulated time`)
+      }
+      pieces = this.#now === moment ? pieces + 1 : 0
+      moment = this.#now
+      if (pieces > STANDSTILL_PIECES_MAX) {
+        throw new Error(
+          `the time stands still at ${moment} ms, after ${STANDSTILL_PIECES_MAX} pieces of work`,
+        )
       }
       return true
     })

@@ -78,6 +78,13 @@ test('a clock may be fast, and its wall clock may jump', async () => {
   expect([fast.mono(), fast.wall() - start]).toEqual([2_000, -3_000])
 })
 
+test('finishing a promise rejects if the work goes on while the time stands still', async () => {
+  const { schedule } = twoClocks()
+  const spin = () => void schedule.add(0, spin)
+  spin()
+  await expect(schedule.finish(new Promise(() => {}))).rejects.toThrow('the time stands still')
+})
+
 test('finishing a promise returns its result, and rejects if it fails or takes too long', async () => {
   const { schedule, one } = twoClocks()
   const pause = (ms: number) => new Promise<void>(resolve => one.after(ms, resolve, 'test'))
