@@ -5,6 +5,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { readIfExists } from '../../src/base/disk.ts'
+import { silentLogger } from '../../src/base/logger.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
@@ -55,16 +56,20 @@ class Move {
   }
 
   async begin(source = '/data/b', target = '/data/a'): Promise<void> {
+    await this.createIn(source)
+    await this.moveTo(target)
+  }
+
+  async createIn(source: string): Promise<void> {
     await this.#cluster.createTopic('t', [[this.nodeId]])
-    await this.#moveTo(source)
+    await this.moveTo(source)
     await this.#cluster.until(() => this.node.moves.count === 0)
     await this.write('before')
     await this.#cluster.pause(2_000)
     this.source = source
-    await this.#moveTo(target)
   }
 
-  async #moveTo(path: string): Promise<void> {
+  async moveTo(path: string): Promise<void> {
     this.target = path
     const dirs = [{ path, topics: [{ name: 't', partitions: [0] }] }]
     await this.#cluster.ask(this.nodeId, AlterReplicaLogDirs, { dirs })
@@ -203,4 +208,24 @@ test('a controller that is deposed while it records its own move keeps every rec
       await cluster.until(() => move.node.moves.count === 0)
       await move.expectSurvivesPowerLoss()
     })
+})
+
+test('a move fails instead of waiting if the journal of its source has no room', () => {
+  const settings = { ...OPTIONS.settings, 'loggerhead.journal.bytes': 1 << 20 }
+  return SimulatedCluster.playOn({ brokers: 1, settings, logger: silentLogger }, async cluster => {
+    const move = new Move(cluster, true)
+    await move.createIn('/data/b')
+    move.host.disk.fail({
+      on: ['create', 'makeDirectory'],
+      path: '/data/b/',
+      code: 'ENOSPC',
+      times: Infinity,
+    })
+    const isWritten = (bytes: number) =>
+      Promise.race([move.write('x'.repeat(bytes)).then(() => true), cluster.pause(2_000)]).catch(() => false)
+    for (const bytes of [60_000, 2_000, 1]) while (await isWritten(bytes));
+    await move.moveTo('/data/c')
+    await cluster.until(() => move.node.moves.count === 0)
+    expect(move.partition.log.root).toBe('/data/b')
+  })
 })

@@ -226,10 +226,13 @@ export class ReplicaCatalogue {
     return this.#persist({ ...replica, term, vote, voters, termStart })
   }
 
-  /** Notes that the metadata may soon name another directory for a replica. Resolves when durable. */
+  /**
+   * Notes that the metadata may soon name another directory for a replica. Resolves when durable. Rejects if
+   * the disk is full, because later moves and the shutdown wait for this one.
+   */
   async beginMove(identity: LogIdentity): Promise<void> {
     const replica = this.find(identity)
-    if (replica) await this.#persist({ ...replica, isMoving: true })
+    if (replica) await this.#persist({ ...replica, isMoving: true }, { waitsForRoom: false })
   }
 
   /**
@@ -248,11 +251,11 @@ export class ReplicaCatalogue {
   }
 
   /** Stores a change of the fields that a HARD_STATE entry contains. Resolves when it is durable. */
-  async #persist(replica: ReplicaCheckpoint): Promise<void> {
+  async #persist(replica: ReplicaCheckpoint, { waitsForRoom = true } = {}): Promise<void> {
     this.#update(replica)
     const write = () => {
       const fields = { ...NO_PLACE, kind: JournalEntryKind.HARD_STATE, epoch: replica.term }
-      return this.#journal!.write(replica, fields, formatHardState(replica))
+      return this.#journal!.write(replica, fields, formatHardState(replica), waitsForRoom)
     }
     if (this.#start === 'done') return write()
     const isInCheckpoint = this.#start === 'pending'
