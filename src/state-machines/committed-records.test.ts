@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import { append, openOneLog, rollWith } from '../../test/support/fixtures/one-log.ts'
 import { serve } from '../../test/support/fixtures/one-partition.ts'
+import { replaceFile } from '../base/disk.ts'
 import { isTransactionMarker } from '../protocol/logged-entry.ts'
 import { SegmentRewriter } from '../storage/log/compaction/segment-rewriter.ts'
-import { readCommittedRecords } from './committed-records.ts'
+import { readCommittedPart, readCommittedRecords } from './committed-records.ts'
 
 test('a reader goes on where the log begins now if it begins again meanwhile', async () => {
   const one = await openOneLog()
@@ -44,4 +45,18 @@ test('a reader reaches the committed end of a log that lacks its last batches', 
     { end: 2, count: 0 },
   ])
   await one.close()
+})
+
+test('a reader does not mistake a truncated segment for a gap, even if its guard is unreadable', async () => {
+  const one = await openOneLog()
+  await append(one, [{ key: 'lost', value: '' }])
+  await one.log.rollEarly()
+  const segment = one.log.segments[0]!
+  await one.close()
+  for (const suffix of ['.log', '.guard'] as const)
+    await replaceFile(one.disk, segment.file(suffix), Buffer.alloc(0))
+  const again = await openOneLog({}, { disk: one.disk, clock: one.clock })
+  const slice = await readCommittedPart(await serve(again), 0)
+  expect(slice!.nextOffset).toBe(0)
+  await again.close()
 })

@@ -11,9 +11,9 @@ import {
   lastOffsetOf,
   producerIdOf,
 } from '../protocol/record-batch.ts'
+import { isEndGap } from '../storage/log/end-gap.ts'
 import type { LogSlice } from '../storage/log/log-reader.ts'
 import { findEndMarker } from '../storage/log/producers/end-marker.ts'
-import { findSegmentAt } from '../storage/log/segment-search.ts'
 import type { CommittedPart } from './replicated-log.ts'
 
 const READ_BYTES = 256 << 10
@@ -77,17 +77,11 @@ export async function readCommittedPart(
   const { committedEnd } = log
   try {
     const slice = await log.read(offset, bytesMax, committedEnd, true)
-    // A log may lack its last batches: after a salvage, a restore, or the garbage collection of 1.0.0-rc.1.
     // A leader that waits for its state to reach the end would never append the batch that closes the gap.
-    const endsInGap = slice.nextOffset === offset && isSealedBetween(log, offset, committedEnd)
+    const endsInGap = slice.nextOffset === offset && (await isEndGap(log, offset, committedEnd))
     return endsInGap ? { ...slice, nextOffset: committedEnd } : slice
   } catch (error) {
     if (log === partition.log && offset >= log.startOffset) throw error
     return undefined
   }
-}
-
-/** Returns whether a range ends where a segment does, so that no batch in it can reach beyond its end. */
-function isSealedBetween(log: Partition['log'], from: number, to: number): boolean {
-  return log.startOffset <= from && from < to && findSegmentAt(log.segments, to)?.baseOffset === to
 }

@@ -6,6 +6,8 @@
  * disk.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { buildBatch } from '../../protocol/record.ts'
+import { isEndGap } from '../../storage/log/end-gap.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 
@@ -51,11 +53,20 @@ export async function recordsToCatchUp(
   from: number,
   bytesMax = Infinity,
 ): Promise<LogSlice> {
-  const slice = await log.read(from, Math.min(bytesMax, CATCH_UP_BYTES), log.durableEnd, true)
+  const end = log.durableEnd
+  const slice = await log.read(from, Math.min(bytesMax, CATCH_UP_BYTES), end, true)
+  if (slice.nextOffset === from && (await isEndGap(log, from, end))) return joined(slice, emptyEnd(log, end))
   if (slice.nextOffset < log.durableEnd || log.durableEnd === log.endOffset) return slice
   // Only records that are still being written are missing. With them, the follower is in step again.
   const rest = recentRecords(log, slice.nextOffset)
   return rest ? joined(slice, rest) : slice
+}
+
+/** Returns a batch without records before `end`. The follower fills the gap before it, like any other. */
+function emptyEnd(log: PartitionLog, end: number): LogSlice {
+  const last = end - 1
+  const batch = buildBatch([], { baseOffset: last, lastOffset: last, leaderEpoch: log.epochs.epochAt(last) })
+  return { parts: [batch], refs: [], bytes: batch.length, nextOffset: end }
 }
 
 export function releaseRecords({ refs }: LogSlice): void {

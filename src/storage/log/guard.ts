@@ -118,6 +118,11 @@ export class SegmentGuard {
     return new SegmentGuard(readStoredInt64(body, 0, file), segmentBytes, blockBytes, sums, endOffset)
   }
 
+  /** False for the result of `none`. */
+  get isReadable(): boolean {
+    return this.#blockBytes > 1
+  }
+
   get blockCount(): number {
     return this.#sums.length / 4
   }

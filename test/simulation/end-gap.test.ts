@@ -1,0 +1,57 @@
+/**
+ * Tests the replication of an idle log that lacks its last batches, as after a salvage.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
+import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
+import { entriesOf } from '../support/checkers/replica-contents.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+
+const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
+  cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
+
+/** Writes two records while broker 3 sees only the first, and then removes the second from the others. */
+async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<void> {
+  await cluster.createTopic('t', [replicas])
+  await cluster.produce('t', ['kept'])
+  await cluster.pause(500)
+  await cluster.brokers.get(3)!.close()
+  await cluster.produce('t', ['removed'])
+  await cluster.pause(3_000)
+  for (const nodeId of replicas.filter(id => id !== 3)) {
+    const { log } = partitionOn(cluster, nodeId)!
+    const [directory] = cluster.brokers.get(nodeId)!.context.directories
+    await log.rollEarly()
+    await directory!.checkpoint()
+    const options = { pause: () => undefined, isStopped: () => false }
+    const rewriter = new SegmentRewriter(log, directory!.environment, options)
+    await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([0]), keep: batch => batch })
+  }
+}
+
+test.each([
+  ['a new replica', [1]],
+  ['a follower that was away', [1, 2, 3]],
+])('%s catches up without another write, and can lead', (_, replicas) =>
+  SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
+    await leaveGap(cluster, replicas)
+    await cluster.start(3)
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
+    await cluster.ask(2, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
+    await cluster.until(() => partitionOn(cluster, 3)?.replica.isServing === true, 5_000)
+    await cluster.produce('t', ['next'])
+    const entries = await entriesOf(partitionOn(cluster, 3)!)
+    expect(entries.map(({ offset, value }) => `${offset} ${value}`)).toEqual(['0 kept', '2 next'])
+  }),
+)
+
+test('a leader serves if its majority requires a follower that is behind the gap', () =>
+  SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
+    await leaveGap(cluster, [1, 2, 3])
+    for (const nodeId of [1, 2]) cluster.hosts.get(nodeId)!.cutPower()
+    await Promise.all([cluster.start(1), cluster.start(3)])
+    await cluster.until(() => [1, 3].some(nodeId => partitionOn(cluster, nodeId)?.replica.isServing), 5_000)
+    expect(partitionOn(cluster, 3)!.log.endOffset).toBe(2)
+  }))
