@@ -425,6 +425,7 @@ class Recovery {
     let offset = firstOffset
     while (position < size) {
       let chunk = await segment.read(position, SCAN_BYTES)
+      if (chunk.length === 0) throw new CorruptionError(segment.path, position, 'the file ends early')
       const first = chunk.length >= BATCH_HEADER_BYTES ? batchBytesOf(chunk, 0) : 0
       if (first > chunk.length && position + first <= size) chunk = await segment.read(position, first)
       let at = 0
