@@ -240,7 +240,7 @@ export const ESSENTIALS: Readonly<Record<string, Readonly<Record<string, string>
     listeners:
       'Out of the box, only this machine can connect. Use `SASL_SSL://:9092` to accept other machines, or `PLAINTEXT://:9092` on a network you trust.',
     'advertised.listeners':
-      'Set it when clients reach the broker through a port mapping, NAT or a load balancer, and on each node of a cluster.',
+      'Set it when clients reach the broker through a port mapping, NAT or a load balancer. In a cluster, each node has its own value.',
     'loggerhead.http.host':
       'Set it to `0.0.0.0` if Prometheus or health probes run on another machine. The same port serves the console, so restrict who can reach it.',
   },
