@@ -137,7 +137,7 @@ const usualCauses: Partial<Record<ErrorName, string>> = {
   DELEGATION_TOKEN_REQUEST_NOT_ALLOWED: 'authenticate as a user, not with a token',
   DELEGATION_TOKEN_OWNER_MISMATCH: 'only the owner and the renewers of a token may do this',
   CLUSTER_AUTHORIZATION_FAILED:
-    'this user lacks a permission on the cluster; see loggerhead acl create --help',
+    'this user lacks a permission on the cluster or, to produce, WRITE on the topic; see loggerhead acl create --help',
 }
 
 /**
