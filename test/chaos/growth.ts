@@ -1,10 +1,10 @@
 /** Measures what a cluster holds when all data is deleted, and finds what grows from round to round. */
-import { readdir, readFile, readlink } from 'node:fs/promises'
+import { readdir, readFile, readlink, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { growthPerMinute } from '../support/checkers/trend.ts'
 import { type ClusterNode, metricsOf } from '../support/harness/cluster/cluster.ts'
 import { collectGarbageOf } from '../support/harness/collecting.ts'
-import { run } from '../support/harness/process.ts'
+import { run, until } from '../support/harness/process.ts'
 
 const MIB = 1 << 20
 const SEGMENT = /\/\d{20}\.\w+$/
@@ -25,11 +25,11 @@ export const remoteFolder = (folder: string) => join(folder, 'remote')
 
 /** `disk` is the largest folder of all nodes, because the killed ones may forget to delete files. */
 export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNode[], folder: string) {
-  await collectGarbageOf(spared.pid)
+  const heapBytes = await measureHeap(spared, folder)
   const metric = await metricsOf(spared)
   return {
     atMs: performance.now(),
-    heap: Number(await readFile(join(folder, `heap-${spared.pid}`), 'utf8')) / MIB,
+    heap: heapBytes / MIB,
     // Chunks of the remote store stay in memory for 30 s, so only some samples have these 5 to 9 MiB.
     buffers: (metric('nodejs_external_memory_bytes') - metric('loggerhead_remote_cache_bytes')) / MIB,
     resident: metric('process_resident_memory_bytes') / MIB,
@@ -39,6 +39,14 @@ export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNod
     // The store keeps the six newest snapshots of the cluster, whose size depends on their moment.
     remote: await sizeOf(remoteFolder(folder), '--exclude=clusters'),
   } satisfies Sample
+}
+
+/** Resolves when the node has returned its unused memory. On a busy machine, no fixed delay is enough. */
+async function measureHeap({ pid }: ClusterNode, folder: string): Promise<number> {
+  const report = join(folder, `heap-${pid}`)
+  await rm(report, { force: true })
+  await collectGarbageOf(pid)
+  return Number(await until(report, async () => (await readFile(report, 'utf8').catch(() => '')) || false))
 }
 
 /** Returns how much a figure grows from the first sample to the last, at its rate after the warm-up. */

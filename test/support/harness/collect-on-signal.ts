@@ -6,7 +6,8 @@
  * that one attack has needed would count as a leak in all attacks that follow.
  *
  * If `HEAP_REPORTS` names a folder, the file `heap-PID` in it gets the bytes of the heap without code. V8
- * optimises more functions for hours, which would look like a leak.
+ * optimises more functions for hours, which would look like a leak. The file is written last, so it also
+ * shows that the memory has been returned.
  */
 import { dlopen } from 'node:ffi'
 import { writeFileSync } from 'node:fs'
@@ -27,10 +28,11 @@ threads.onmessage = collect
 process.on('SIGUSR2', () => {
   threads.postMessage('collect')
   collect()
-  setTimeout(() => functions.malloc_trim(0n), FREEING_MS)
-  const { HEAP_REPORTS: folder } = process.env
-  if (!folder) return
   const spaces = getHeapSpaceStatistics().filter(space => !/code|trusted/.test(space.space_name))
   const bytes = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
-  writeFileSync(`${folder}/heap-${process.pid}`, `${bytes}`)
+  setTimeout(() => {
+    functions.malloc_trim(0n)
+    const { HEAP_REPORTS: folder } = process.env
+    if (folder) writeFileSync(`${folder}/heap-${process.pid}`, `${bytes}`)
+  }, FREEING_MS)
 })
