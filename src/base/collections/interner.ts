@@ -25,6 +25,10 @@ export class Interner<T> {
     this.#compact = compact
   }
 
+  get size(): number {
+    return this.#values.size
+  }
+
   /** Returns a value that equals this one. */
   intern(value: T): T {
     const key = this.#keyOf(value)

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ConfigResourceCode, MetadataImage } from './metadata-image.ts'
+import { newPartition } from './metadata-records.ts'
 
 const { BROKER, CLIENT_METRICS } = ConfigResourceCode
 
@@ -37,4 +38,17 @@ test('forgets a resource when its last setting is removed', () => {
   )
   expect([...metadata.resourcesOf(CLIENT_METRICS)]).toEqual([])
   expect(metadata.configsOf(CLIENT_METRICS, 'one').size).toBe(0)
+})
+
+test('equal partitions share one object, which is not kept after their topics are deleted', () => {
+  const metadata = new MetadataImage()
+  const create = (name: string) => {
+    const partitions = [newPartition([{ nodeId: 1, directoryId: 'a' }])]
+    metadata.replay({ type: 'topic', topicId: name, value: { name, partitions } })
+    return metadata.findTopic(name)!.partitions[0]
+  }
+  const first = create('one')
+  expect(create('two')).toBe(first)
+  for (const topicId of ['one', 'two']) metadata.replay({ type: 'topic', topicId, value: null })
+  expect(create('three')).not.toBe(first)
 })
