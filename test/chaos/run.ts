@@ -2,7 +2,7 @@
  * Makes the nodes of a cluster fail under load, and checks that no client has seen anything wrong:
  *
  *     node test/chaos/run.ts [--kills N | --long | --minutes N] [--seed N] [--from N] [--to N] [--peer kafka]
- *         [--only WORDS] [--nodes N] [--regions] [--keep] [--command PATH]
+ *         [--only WORDS] [--nodes N] [--regions] [--stretch N] [--keep] [--command PATH]
  *
  * Three real processes serve idempotent producers, consumers, consumer groups, the workers of a share group,
  * and clients of the key-value store, the schema registry and the event bus. Meanwhile nodes are killed,
@@ -25,7 +25,8 @@
  * `--long` does this in every second round.
  *
  * `--minutes` is a soak: it adds a tiered topic, clients of S3, NBD and NFS, and somebody at the console. It
- * goes on after a round that has failed, and checks that memory, descriptors and disk do not grow.
+ * goes on after a round that has failed, and checks that memory, descriptors and disk do not grow. One node
+ * after the other keeps its process for `--stretch` minutes.
  *
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
@@ -62,6 +63,7 @@ const suite = startSuite({
   kills: { type: 'string', default: '20' },
   long: { type: 'boolean', default: false },
   minutes: { type: 'string' },
+  stretch: { type: 'string', default: '40' },
   from: { type: 'string', default: '1' },
   to: { type: 'string', default: 'Infinity' },
   peer: { type: 'string', default: 'loggerhead' },
@@ -139,6 +141,7 @@ async function playRounds(cluster: Cluster): Promise<boolean> {
   if (values.minutes) {
     await new Soak(cluster, {
       minutes: Number(values.minutes),
+      stretchMinutes: Number(values.stretch),
       names: possible,
       copies,
       draw,

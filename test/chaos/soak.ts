@@ -26,7 +26,6 @@ import { untilReady } from './rollout.ts'
 import { Round } from './round.ts'
 import { TopicChurn } from './topic-churn.ts'
 
-const stretchMinutes = 40
 const faultsPerRound = 7
 /** Time in which the nodes remove what was deleted. */
 const calmMs = 8_000
@@ -41,6 +40,7 @@ export function soakSettings(folder: string): Record<string, string> {
   return {
     'remote.log.storage.system.enable': 'true',
     'loggerhead.remote.url': pathToFileURL(remoteFolder(folder)).href,
+    'producer.id.expiration.ms': `${roundMsMax}`,
     ...all(2_000, [
       'log.retention.check.interval.ms',
       'log.segment.delete.delay.ms',
@@ -63,6 +63,8 @@ export function soakSettings(folder: string): Record<string, string> {
 
 interface SoakOptions {
   readonly minutes: number
+  /** How long one node keeps its process. */
+  readonly stretchMinutes: number
   /** The names of the faults that are possible. */
   readonly names: readonly string[]
   /** Whether each stretch has a copy in transactions. */
@@ -87,7 +89,7 @@ export class Soak {
 
   /** Goes on after a round that has failed, as long as all nodes start. */
   async play(): Promise<void> {
-    const { minutes, draw } = this.#options
+    const { minutes, stretchMinutes, draw } = this.#options
     const { nodes } = this.#cluster
     const [beganMs, first] = [performance.now(), draw(nodes.length)]
     const stretches = Math.max(1, Math.floor(minutes / stretchMinutes))
