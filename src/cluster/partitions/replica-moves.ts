@@ -152,7 +152,8 @@ export class ReplicaMoves {
       await source.catalogue.beginMove(identity)
       await partition.whileQuiet(() => this.#swap(move, copy, source))
     } catch (error) {
-      if (!(error instanceof UnknownOutcomeError)) this.#end(source, identity)
+      // After an unknown outcome, also that of an earlier move, the log is damaged and must keep its mark.
+      if (!partition.log.damage) this.#end(source, identity)
       await copy.discard().catch(() => {}) // if this fails, the next start deletes the copy
       throw error
     }
