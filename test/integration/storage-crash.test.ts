@@ -85,9 +85,8 @@ async function runSeed(seed: number): Promise<number> {
 test(`${CRASHES} random crashes lose nothing that was promised`, () =>
   forEachSeed(Math.ceil(CRASHES / CRASHES_PER_SEED), runSeed))
 
-test.each([339, 1_431, 2_395, 11_164, 25_233_337, 62_503_565, 228_740_555, 236_595_479, 268_141_969])(
-  'the crashes of seed %i, which once found a defect, lose nothing',
-  async seed => {
-    await runSeed(seed)
-  },
-)
+test.each([
+  339, 1_431, 2_395, 11_164, 25_233_337, 62_503_565, 185_576_618, 228_740_555, 236_595_479, 268_141_969,
+])('the crashes of seed %i, which once found a defect, lose nothing', async seed => {
+  await runSeed(seed)
+})

@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts'
-import { CorruptionError, type Disk } from '../../base/disk.ts'
+import { CorruptionError, type Disk, withFile } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { JOURNAL_FOLDER, listJournalFiles } from '../journal/journal-files.ts'
 import { type JournalContents, readJournal } from '../journal/journal-recovery.ts'
@@ -48,9 +48,19 @@ export async function readDirectoryState(
     const remedy = `Acknowledged records may be missing. Put the file back, or restore a backup. To continue with the remaining records, run: loggerhead repair ${root} --copy`
     throw new CorruptionError(damage.file, damage.position, `${damage.reason}. ${remedy}`)
   }
+  if (checkpoint && (!checkpoint.isClean || contents.frames > 0)) await syncState(disk, root, contents)
   // Early versions did not list the files.
   const isGone = !hasJournal && checkpoint?.isClean === false && !checkpoint.journalFiles
   return { checkpoint, contents, lacksFrames: damage !== undefined || isGone }
+}
+
+/**
+ * Makes durable what was read. After `kill -9`, the checkpoint's name and the newest frames may be only in
+ * the page cache. Recovery deletes files on their word, so a power cut must not take them back.
+ */
+async function syncState(disk: Disk, root: string, { files }: JournalContents): Promise<void> {
+  await disk.syncDirectory(root)
+  for (const path of files) await withFile(disk, path, 'write', file => file.sync())
 }
 
 /**

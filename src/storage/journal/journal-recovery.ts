@@ -29,6 +29,8 @@ export interface JournalContents {
   highestSequence: number
   /** Number of frames whose entries were read. */
   frames: number
+  /** Paths of the files that contain these frames. */
+  files: Set<string>
   /** Total size of the entries in bytes, including their headers. */
   bytes: number
   /** Set if durable frames may be missing. The entries are then those before the first missing frame. */
@@ -121,6 +123,7 @@ function collect(
     lastSequence: afterSequence,
     highestSequence: frames.length > 0 ? newestOf(frames.at(-1)!.header) : afterSequence,
     frames: 0,
+    files: new Set(),
     bytes: 0,
     damage: undefined,
   }
@@ -140,6 +143,7 @@ function collect(
     }
     contents.lastSequence = header.sequence
     contents.frames++
+    contents.files.add(file)
     contents.bytes += header.payloadBytes
     end = { file, position: position + paddedFrameBytes(header.payloadBytes) }
   }

@@ -202,6 +202,25 @@ test('a start that completes a restart can be interrupted at any disk change', a
   )
 })
 
+test('a power cut cannot take back the restart that a start has completed after kill -9', async () => {
+  const one = await openOld()
+  let killed: MemoryDisk | undefined
+  // The process ends while the note is written, but not synced.
+  one.disk.beforeChange = ({ path }) => {
+    if (path.includes('/journal/')) queueMicrotask(() => queueMicrotask(() => (killed ??= one.disk.kill())))
+  }
+  void one.log.restartAt(baseAt(30)).catch(() => {})
+  while (!killed) await one.clock.advance(1)
+  const disk = killed
+  disk.beforeChange = ({ path }) => {
+    if (path.includes('loggerhead-checkpoint')) disk.powerOff()
+  }
+  await expect(reopen(disk)).rejects.toThrow()
+  const { log } = await reopen(disk.crash())
+  expect(log.damage).toBeUndefined()
+  expect(stateOf(log)).toEqual(newState(30))
+})
+
 test('a log without a folder can begin again, and the power can be cut at any disk change', async () => {
   let one: OneLog
   await crashEverywhere(
