@@ -73,7 +73,8 @@ export async function startNode(node: StartingNode): Promise<void> {
   opened.log.preamble = () => (metadata.place === undefined ? [firstLevelChange(node)] : [])
   node.onMetadataOpen(opened)
   const { replica } = opened.log
-  const isLate = !opened.knownTopics || (quorum !== undefined && directories.some(hasInterruptedMove))
+  const wasMoving = markInterruptedMoves(directories)
+  const isLate = !opened.knownTopics || (quorum !== undefined && wasMoving)
   requireSupportedLevel(node.levels, metadata)
   // After a forced recovery, this node votes alone, but others still belong to its partitions.
   if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
@@ -184,14 +185,24 @@ async function settleKept({ options, partitions }: StartingNode, { log: metadata
   for (const directory of directories) {
     const fate = (one: ReplicaCheckpoint) => fateOfUnknown({ partitions, metadataLog }, one, directory)
     await directory.settleUnknown(fate, () => metadata.place)
+    // The start does not wait for room on a full disk. If a write fails, the directory reports it itself.
     for (const one of directory.replicas)
       if (one.isMoving && partitions.isListed(one, directory))
-        await directory.catalogue.endMove(one, metadata.place)
+        directory.catalogue.endMove(one, metadata.place).catch(() => {})
   }
 }
 
-function hasInterruptedMove({ replicas }: LogDirectory): boolean {
-  return [...replicas].some(({ isMoving }) => isMoving)
+/** Returns whether a move was interrupted. Marks the two copies that 1.0.0-rc.1 left without `isMoving`. */
+function markInterruptedMoves(directories: readonly LogDirectory[]): boolean {
+  let isFound = false
+  for (const directory of directories)
+    for (const replica of directory.replicas) {
+      if (!replica.isMoving && !directories.some(other => other !== directory && other.holds(replica)))
+        continue
+      directory.catalogue.set({ ...replica, isMoving: true })
+      isFound = true
+    }
+  return isFound
 }
 
 /** Connects the node with its replica of the metadata log. Called again if that replica is replaced. */

@@ -3,10 +3,11 @@
  *
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { readIfExists } from '../../src/base/disk.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
+import { ReplicaCatalogue } from '../../src/storage/directory/replica-catalogue.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
@@ -146,6 +147,27 @@ describe.each([
       expect(await move.copies()).toHaveLength(1)
     }))
 })
+
+test('a move that was interrupted in a version without marks loses nothing', () => {
+  const beginMove = vi.spyOn(ReplicaCatalogue.prototype, 'beginMove').mockResolvedValue()
+  onTestFinished(() => beginMove.mockRestore())
+  return interruptAtEachMoment({ target: '/data/a' }, move => move.expectSurvivesPowerLoss())
+})
+
+test('a start without the source in log.dirs keeps a copy that only the controller knows to be in use', () =>
+  SimulatedCluster.playOn(OPTIONS, async cluster => {
+    const move = new Move(cluster, false)
+    await move.createIn('/data/b')
+    const { log } = new Move(cluster, true).node.metadataLog.replica
+    const { endOffset } = log
+    await move.moveTo('/data/a')
+    while (log.endOffset === endOffset) await cluster.pause(0.1)
+    move.host.cutPower()
+    await cluster.pause(2_000)
+    await cluster.start(move.nodeId, { 'log.dirs': '/data/a,/data/c' })
+    await cluster.pause(2_000)
+    await move.expectSurvivesPowerLoss()
+  }))
 
 describe.each([1, 3])('after an interrupted move on one of %i brokers', brokers => {
   test.each([

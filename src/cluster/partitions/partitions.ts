@@ -180,22 +180,26 @@ export class Partitions {
   }
 
   /** Returns whether the metadata lists a replica in this log directory. */
-  isListed({ topicId, partition, incarnation }: LogIdentity, directory: LogDirectory): boolean {
-    const topic = this.#metadata.findTopicById(topicId.toString('base64url'))
-    if (topic?.partitions[partition]?.incarnation !== incarnation) return false
-    const home = this.#homeOf(topic, partition)
-    return home !== undefined && home.directory === directory
+  isListed(identity: LogIdentity, directory: LogDirectory): boolean {
+    const topic = this.#topicOf(identity)
+    return topic !== undefined && this.#homeOf(topic, identity.partition)?.directory === directory
   }
 
   /** Returns whether the metadata lists a replica on this node, but its directory has no usable log of it. */
   isMissing(identity: LogIdentity): boolean {
-    const topic = this.#metadata.findTopicById(identity.topicId.toString('base64url'))
-    const image = topic?.partitions[identity.partition]
-    if (!topic || image?.incarnation !== identity.incarnation) return false
+    const topic = this.#topicOf(identity)
+    if (!topic) return false
     const home = this.#homeOf(topic, identity.partition)
-    if (!home) return replicasOf(image).some(({ nodeId }) => nodeId === this.#nodeId)
+    if (!home)
+      return replicasOf(topic.partitions[identity.partition]!).some(one => one.nodeId === this.#nodeId)
     const log = home.directory?.findLog(identity)
     return !log || log.damage !== undefined
+  }
+
+  /** Returns the topic of a replica, unless the partition was deleted or has another incarnation now. */
+  #topicOf({ topicId, partition, incarnation }: LogIdentity): TopicImage | undefined {
+    const topic = this.#metadata.findTopicById(topicId.toString('base64url'))
+    return topic?.partitions[partition]?.incarnation === incarnation ? topic : undefined
   }
 
   /**

@@ -294,7 +294,10 @@ export class LogDirectory {
   }
 
   /** The entries of the replicas. They describe the files as of the last checkpoint. */
-  get catalogue(): Pick<ReplicaCatalogue, 'find' | 'changeJump' | 'beginMove' | 'endMove' | 'skipTermsTo'> {
+  get catalogue(): Pick<
+    ReplicaCatalogue,
+    'find' | 'set' | 'changeJump' | 'beginMove' | 'endMove' | 'skipTermsTo'
+  > {
     return this.#catalogue
   }
 
