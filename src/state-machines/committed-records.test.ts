@@ -56,7 +56,6 @@ test('a reader does not mistake a truncated segment for a gap, even if its guard
   for (const suffix of ['.log', '.guard'] as const)
     await replaceFile(one.disk, segment.file(suffix), Buffer.alloc(0))
   const again = await openOneLog({}, { disk: one.disk, clock: one.clock })
-  const slice = await readCommittedPart(await serve(again), 0)
-  expect(slice!.nextOffset).toBe(0)
+  await expect(readCommittedPart(await serve(again), 0)).rejects.toThrow('offset 0 is missing')
   await again.close()
 })

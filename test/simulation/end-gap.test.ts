@@ -3,7 +3,9 @@
  *
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { replaceFile } from '../../src/base/disk.ts'
+import { silentLogger } from '../../src/base/logger.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
@@ -54,4 +56,19 @@ test('a leader serves if its majority requires a follower that is behind the gap
     await Promise.all([cluster.start(1), cluster.start(3)])
     await cluster.until(() => [1, 3].some(nodeId => partitionOn(cluster, nodeId)?.replica.isServing), 5_000)
     expect(partitionOn(cluster, 3)!.log.endOffset).toBe(2)
+  }))
+
+test('a leader does not read again and again at a gap that no guard confirms', () =>
+  SimulatedCluster.playOn({ brokers: 3, logger: silentLogger }, async cluster => {
+    await leaveGap(cluster, [1])
+    const guard = partitionOn(cluster, 1)!.log.segments[0]!.file('.guard')
+    await cluster.brokers.get(1)!.close()
+    await replaceFile(cluster.hosts.get(1)!.disk, guard, Buffer.alloc(0))
+    await Promise.all([cluster.start(1), cluster.start(3)])
+    const read = vi.spyOn(partitionOn(cluster, 1)!.log, 'read')
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
+    await cluster.ask(2, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
+    await cluster.pause(2_000)
+    expect(read.mock.calls.length).toBeGreaterThan(0)
+    expect(read.mock.calls.length).toBeLessThan(50)
   }))

@@ -323,13 +323,8 @@ export class LogSegment {
     return (await this.expectedEnd(this.baseOffset)) === Infinity
   }
 
-  /** Returns whether a guard has confirmed the size of the file. */
-  async hasReadableGuard(): Promise<boolean> {
-    return (await this.#findGuard())?.isReadable ?? false
-  }
-
   async hasDamagedGuard(): Promise<boolean> {
-    return (await this.#findGuard())?.blockCount === 0 && this.sizeBytes > 0
+    return (await this.#findGuard())?.isReadable === false
   }
 
   /** Reads bytes into pooled memory. The caller must release the returned reference. */
