@@ -7,6 +7,13 @@
 
 const VALUES_MAX = 10_000
 
+export interface InternerOptions<T> {
+  /** Returns the form in which a new value is kept. */
+  compact?: (value: T) => T
+  /** Returns how many values the table may contain now. Default: 10,000. */
+  capacity?: () => number
+}
+
 /**
  * A table of values that never change.
  *
@@ -18,15 +25,13 @@ export class Interner<T> {
   readonly #values = new Map<string, T>()
   readonly #keyOf: (value: T) => string
   readonly #compact: (value: T) => T
+  readonly #capacity: () => number
 
-  /** `keyOf` must differ for values that differ. `compact` returns the form in which a new value is kept. */
-  constructor(keyOf: (value: T) => string, compact: (value: T) => T = value => value) {
+  /** `keyOf` must differ for values that differ. */
+  constructor(keyOf: (value: T) => string, { compact, capacity }: InternerOptions<T> = {}) {
     this.#keyOf = keyOf
-    this.#compact = compact
-  }
-
-  get size(): number {
-    return this.#values.size
+    this.#compact = compact ?? (value => value)
+    this.#capacity = capacity ?? (() => VALUES_MAX)
   }
 
   /** Returns a value that equals this one. */
@@ -34,7 +39,7 @@ export class Interner<T> {
     const key = this.#keyOf(value)
     const known = this.#values.get(key)
     if (known !== undefined) return known
-    if (this.#values.size >= VALUES_MAX) this.#values.clear()
+    if (this.#values.size >= this.#capacity()) this.#values.clear()
     const kept = this.#compact(value)
     this.#values.set(key, kept)
     return kept

@@ -55,10 +55,7 @@ interface TopicClaims {
 export class LeaderTable {
   readonly #byTopic = new Map<string, TopicClaims>()
   readonly #byBroker = new Map<number, Set<Entry>>()
-  readonly #lists = new Interner<readonly number[]>(
-    ids => ids.join(),
-    ids => ids.slice(),
-  )
+  readonly #lists = new Interner<readonly number[]>(ids => ids.join(), { compact: ids => ids.slice() })
   #revision = 0
   /** Called when the leader of a group, its term or its replicas in sync have changed. */
   readonly onChange = new Subscribers<

@@ -40,15 +40,16 @@ test('forgets a resource when its last setting is removed', () => {
   expect(metadata.configsOf(CLIENT_METRICS, 'one').size).toBe(0)
 })
 
-test('equal partitions share one object, which is not kept after their topics are deleted', () => {
+test('equal partitions share one object, and states that nothing uses do not pile up', () => {
   const metadata = new MetadataImage()
-  const create = (name: string) => {
-    const partitions = [newPartition([{ nodeId: 1, directoryId: 'a' }])]
+  const create = (name: string, nodeId = 1) => {
+    const partitions = [newPartition([{ nodeId, directoryId: 'a' }])]
     metadata.replay({ type: 'topic', topicId: name, value: { name, partitions } })
     return metadata.findTopic(name)!.partitions[0]
   }
   const first = create('one')
   expect(create('two')).toBe(first)
   for (const topicId of ['one', 'two']) metadata.replay({ type: 'topic', topicId, value: null })
+  for (let nodeId = 2; nodeId < 200; nodeId++) create('changing', nodeId)
   expect(create('three')).not.toBe(first)
 })

@@ -109,7 +109,7 @@ export class MetadataImage {
   readonly #byMetricName = new Map<string, TopicImage>()
   /** The names of all topics, sorted. */
   readonly #names: string[] = []
-  #images = partitionInterner()
+  readonly #images = partitionInterner(() => this.counts.partitions)
   readonly counts = new ReplicaCounts()
   readonly topicOwners = new TopicOwners()
   /** Called for each partition that is added, changed or removed, before `findTopic` shows the change. */
@@ -430,8 +430,6 @@ export class MetadataImage {
     if (after) this.counts.count(topicId, index, after, 1)
     if (before) this.topicOwners.count(topicId, before, -1)
     if (after) this.topicOwners.count(topicId, after, 1)
-    // Most of the table then consists of former states, such as the steps of finished reassignments.
-    if (this.#images.size > 2 * this.counts.partitions) this.#images = partitionInterner()
     this.onPartitionChange.notify(topicId, index, before, after)
   }
 

@@ -36,10 +36,12 @@ export function replicasOf(image: PartitionImage): readonly ReplicaImage[] {
 }
 
 /** Returns a table in which equal partitions share one object, and the others at least their replicas. */
-export function partitionInterner(): Interner<PartitionImage> {
-  const replicas = new Interner<ReplicaImage>(JSON.stringify)
-  return new Interner<PartitionImage>(JSON.stringify, image => ({
-    ...image,
-    voters: image.voters.map(one => replicas.intern(one)),
-  }))
+export function partitionInterner(countPartitions: () => number): Interner<PartitionImage> {
+  // A larger table would mostly consist of former states, such as the steps of finished reassignments.
+  const capacity = () => Math.min(100 + 2 * countPartitions(), 10_000)
+  const replicas = new Interner<ReplicaImage>(JSON.stringify, { capacity })
+  return new Interner<PartitionImage>(JSON.stringify, {
+    capacity,
+    compact: image => ({ ...image, voters: image.voters.map(one => replicas.intern(one)) }),
+  })
 }
