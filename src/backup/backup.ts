@@ -276,7 +276,7 @@ async function findFirstSegment(disk: Disk, folder: string): Promise<number | un
 async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirectory): Promise<void> {
   const { disk } = work
   const tag = Buffer.from(identity.directoryId, 'base64url')
-  const isMoving = await isInUse(disk, from)
+  const isLive = await isInUse(disk, from)
   for (let tries = 1; ; tries++) {
     await disk.removeDirectory(`${to}/journal`)
     await disk.makeDirectory(`${to}/journal`)
@@ -288,7 +288,7 @@ async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirecto
     }
     for (const name of [CHECKPOINT_FILE, META_FILE]) await copyFile(work, `${from}/${name}`, `${to}/${name}`)
     const checkpoint = await readCheckpoint(disk, to)
-    const { damage } = await readJournal(disk, `${to}/journal`, tag, checkpoint, { isMoving })
+    const { damage } = await readJournal(disk, `${to}/journal`, tag, checkpoint, { isLive })
     if (!damage) return
     if (tries === JOURNAL_TRIES)
       throw new CorruptionError(from + damage.file.slice(to.length), damage.position, damage.reason)

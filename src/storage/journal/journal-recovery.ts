@@ -60,7 +60,7 @@ interface JournalFrame {
  * Reads all frames after a checkpoint. The caller must look at `damage`.
  *
  * If `isCopy` is true, the files were copied while the journal was being written. Frames may then be missing
- * anywhere in the copy. All other frames are read. With `isMoving`, witnesses are ignored: a broker may have
+ * anywhere in the copy. All other frames are read. With `isLive`, witnesses are ignored: a broker may have
  * written them after the frames were copied.
  */
 export async function readJournal(
@@ -68,7 +68,7 @@ export async function readJournal(
   folder: string,
   directoryTag: Buffer,
   { sequence: afterSequence, isClean, journalFiles = {} }: JournalStart = { sequence: 0 },
-  { isCopy = false, isMoving = false } = {},
+  { isCopy = false, isLive = false } = {},
 ): Promise<JournalContents> {
   const frames: JournalFrame[] = []
   const names = await listJournalFiles(disk, folder)
@@ -79,7 +79,7 @@ export async function readJournal(
     const file = `${folder}/${name}`
     requireKnownVersion(buffer, file)
     for (const { header, at } of framesIn(buffer, { alignment: SECTOR_BYTES, owner: directoryTag }))
-      if ((isMoving ? header.sequence : newestOf(header)) > afterSequence)
+      if ((isLive ? header.sequence : newestOf(header)) > afterSequence)
         frames.push({ header, file, buffer, position: at })
     const sizeBytes = journalFiles[name]
     if (sizeBytes === undefined) return
