@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import { certificatePath } from '../../test/support/fixtures/certificates.ts'
+import { freePort } from '../../test/support/harness/process.ts'
 import { makeDurableDirectory, parentOf, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { newCertificate } from '../base/node/authority.ts'
@@ -18,14 +19,6 @@ import { type Broker, startBroker } from './broker.ts'
 
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const store = (name: string) => readFileSync(certificatePath(name))
-
-async function freePorts(count: number): Promise<number[]> {
-  const { network } = nodeWorld()
-  const listen = () => network.listen({ host: '127.0.0.1', port: 0 }, () => expect.unreachable())
-  const listeners = await Promise.all(Array.from({ length: count }, listen))
-  await Promise.all(listeners.map(listener => listener.close()))
-  return listeners.map(({ address }) => address.port)
-}
 
 type Files = Record<string, string | Buffer>
 
@@ -69,7 +62,7 @@ class Node {
 
 /** Starts three nodes. `cli` runs a command with the settings of a client. */
 async function start(variables: NodeJS.ProcessEnv, files: Files) {
-  const ports = await freePorts(3)
+  const ports = await Promise.all([1, 2, 3].map(freePort))
   const nodes = ports.map(
     (port, nodeId) =>
       new Node({

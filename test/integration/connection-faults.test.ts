@@ -20,7 +20,6 @@ import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { ClientConnection } from '../../src/broker/connections/client-connection.ts'
 import { Dispatcher } from '../../src/broker/dispatch/dispatch.ts'
 import { AcmeCertificate } from '../../src/certificates/acme-certificate.ts'
-import { freePorts } from '../../src/cli/local-cluster/free-ports.ts'
 import { Reassembly } from '../../src/cluster/links/fragments.ts'
 import { PeerHandshake } from '../../src/cluster/links/peer-handshake.ts'
 import { createBroker } from '../../src/index.ts'
@@ -34,6 +33,7 @@ import { loadConfig } from '../../src/settings/load.ts'
 import { PREFACE } from '../support/clients/frame-client.ts'
 import { FrameType, frameOf } from '../support/clients/http2/http2-frames.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
+import { freePort } from '../support/harness/process.ts'
 
 let broker: Awaited<ReturnType<typeof createBroker>>
 /** The only voter of a cluster, which waits for a certificate by ACME. */
@@ -47,7 +47,7 @@ afterEach(() => void vi.restoreAllMocks())
 
 async function startVoter(): Promise<ServedBroker> {
   const world = nodeWorld()
-  const [port, challengePort] = await freePorts(world.network, 2)
+  const [port, challengePort] = [await freePort(), await freePort()]
   const overrides = {
     listeners: `SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:${port}`,
     'listener.security.protocol.map': 'SSL:SSL,CONTROLLER:PLAINTEXT',

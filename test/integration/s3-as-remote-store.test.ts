@@ -5,11 +5,10 @@
  */
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3'
 import { afterAll, beforeAll } from 'vitest'
-import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { openBucket } from '../../src/base/node/s3/open-bucket.ts'
 import { describeObjectStore } from '../../src/base/objects/object-store.contract.ts'
-import { freePorts } from '../../src/cli/local-cluster/free-ports.ts'
 import { createBroker, type EmbeddedBroker } from '../../src/index.ts'
+import { freePort } from '../support/harness/process.ts'
 
 const bucket = 'tiered'
 const credentials = { accessKeyId: 'broker', secretAccessKey: 'secret-of-the-broker' }
@@ -17,7 +16,7 @@ let endpoint: string
 let broker: EmbeddedBroker
 
 beforeAll(async () => {
-  endpoint = `http://127.0.0.1:${(await freePorts(new NodeNetwork(), 1))[0]}`
+  endpoint = `http://127.0.0.1:${await freePort()}`
   const config = {
     'loggerhead.s3.listeners': endpoint,
     'loggerhead.s3.access.key.id': credentials.accessKeyId,

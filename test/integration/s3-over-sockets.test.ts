@@ -5,13 +5,12 @@
  */
 import { request } from 'node:http'
 import { expect, test } from 'vitest'
-import { NodeNetwork } from '../../src/base/node/node-network.ts'
-import { freePorts } from '../../src/cli/local-cluster/free-ports.ts'
 import { startLiveBroker } from '../support/fixtures/live-broker.ts'
+import { freePort } from '../support/harness/process.ts'
 
 /** Starts a broker, and returns a function that sends it a request about one bucket. */
 async function startBucketClient() {
-  const endpoint = `http://127.0.0.1:${(await freePorts(new NodeNetwork(), 1))[0]}`
+  const endpoint = `http://127.0.0.1:${await freePort()}`
   await startLiveBroker({ config: { 'loggerhead.s3.listeners': endpoint } })
   return (method: string, headers = {}) =>
     new Promise((resolve, reject) => {

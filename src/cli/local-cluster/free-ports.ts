@@ -1,22 +1,28 @@
 /** Finds ports for programs that must know each other's port before they start. */
 import { hasCode } from '../../base/disk.ts'
 import type { ConnectionEvents, Listener, Network } from '../../base/network.ts'
+import type { World } from '../../base/world.ts'
 import { bindHosts } from '../../settings/listeners.ts'
 
-const HOST = '127.0.0.1'
 const refuse = (): ConnectionEvents => ({ data() {}, drain() {}, close() {} })
 
 /**
- * Returns ports that no program uses now. Another program can take one of them before the caller does, but
- * the operating system avoids ports that were free a moment ago.
+ * Ports above these are ephemeral on Linux, macOS and Windows. The system would give a free one to any
+ * outgoing connection or listener on port 0, such as those of the nodes that are starting.
  */
-export async function freePorts(network: Network, count: number): Promise<number[]> {
-  const listeners: Listener[] = []
-  while (listeners.length < count) {
-    listeners.push(await network.listen({ host: HOST, port: 0 }, refuse))
+const PORTS = { first: 25_000, count: 7_768 }
+
+/** Returns ports that no program uses now, and that the operating system does not assign by itself. */
+export async function freePorts(
+  { network, random }: Pick<World, 'network' | 'random'>,
+  count: number,
+): Promise<number[]> {
+  const ports = new Set<number>()
+  while (ports.size < count) {
+    const port = PORTS.first + random.below(PORTS.count)
+    if (await areFree(network, [port])) ports.add(port)
   }
-  await Promise.all(listeners.map(listener => listener.close()))
-  return listeners.map(({ address }) => address.port)
+  return [...ports]
 }
 
 /**

@@ -28,7 +28,7 @@ export interface ClusterTopology extends ClusterShape {
 export async function nodesTopology(
   count: number,
   options: ConfigOptions,
-  { network }: World,
+  world: World,
 ): Promise<ClusterTopology> {
   const { host: _host, port: _port, ...others } = options
   const secured = findSecuredListener(await sourcesOf(others))
@@ -37,7 +37,7 @@ export async function nodesTopology(
       `${secured.text}, but --nodes would replace the listeners with unauthenticated ones: use --workers, ` +
         'which keeps them, or remove the setting',
     )
-  const ports = await choosePorts(count, options.port, wanted => freePorts(network, wanted))
+  const ports = await choosePorts(count, options.port, wanted => freePorts(world, wanted))
   return {
     kind: 'nodes',
     count,
@@ -46,20 +46,20 @@ export async function nodesTopology(
     userConfig: undefined,
     clusterSettings: number => clusterSettings(number, ports, options.host),
     dependentSettings,
-    requireFreePorts: config => requireFree(network, config.listeners[0]!.bindHosts, ports.clients),
+    requireFreePorts: config => requireFree(world.network, config.listeners[0]!.bindHosts, ports.clients),
   }
 }
 
 export async function workersTopology(
   count: number,
   options: ConfigOptions,
-  { network, host }: World,
+  world: World,
 ): Promise<ClusterTopology> {
   const config = await configFrom(options)
   requireRoomForPorts(config, count)
   const first = String(config.listeners[0]!.port)
-  const { controllers } = await choosePorts(count, first, wanted => freePorts(network, wanted))
-  const workers = { config, machineName: host.machineName, controllerPorts: controllers }
+  const { controllers } = await choosePorts(count, first, wanted => freePorts(world, wanted))
+  const workers = { config, machineName: world.host.machineName, controllerPorts: controllers }
   return {
     kind: 'workers',
     count,
@@ -69,7 +69,7 @@ export async function workersTopology(
     clusterSettings: number => workerSettings(number, workers),
     dependentSettings: (number, _, identity) => dependentWorkerSettings(number, config, identity),
     async requireFreePorts() {
-      for (const one of config.listeners) await requireFree(network, one.bindHosts, portsOf(one, count))
+      for (const one of config.listeners) await requireFree(world.network, one.bindHosts, portsOf(one, count))
     },
   }
 }

@@ -170,9 +170,9 @@ function follow(child: ChildProcess): Launched {
 
 /**
  * The ports from which `freePort` chooses. Linux uses higher ones for outgoing connections. One of these
- * could take the port of a broker while the broker restarts.
+ * could take the port of a broker while the broker restarts. `start --port 0` also chooses higher ones.
  */
-const ports = { first: 12_000, end: 32_000 }
+const ports = { first: 11_000, end: 25_000 }
 
 /** Returns a free TCP port of the loopback address, which no other call returns while this process lives. */
 export const freePort = (): Promise<number> => freePorts([0])

@@ -6,8 +6,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
-import { NodeNetwork } from '../../../src/base/node/node-network.ts'
-import { freePorts } from '../../../src/cli/local-cluster/free-ports.ts'
+import { freePort } from './process.ts'
 
 /** Whether the program `weed` is on the PATH. */
 export const hasSeaweed = (process.env.PATH ?? '')
@@ -31,7 +30,7 @@ export async function prepareSeaweed(folder: string) {
   const identities = [identityOf(credentials, ['Admin']), identityOf(reader, ['Read', 'List'])]
   writeFileSync(join(folder, 'users.json'), JSON.stringify({ identities }))
   const parts = ['s3', 'master', 'volume', 'filer']
-  const ports = await freePorts(new NodeNetwork(), 2 * parts.length)
+  const ports = await Promise.all(Array.from({ length: 2 * parts.length }, freePort))
   const flags = [
     ...['-dir=.', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.peers=none', '-master.telemetry=false'],
     ...['-volume.max=64', '-volume.minFreeSpace=0', '-master.volumeSizeLimitMB=1024'],
