@@ -98,7 +98,7 @@ async function openTree(options: BtreeOptions) {
   if (!(await disk.exists(path))) {
     if (await disk.exists(`${folder}/wal`)) throw new CorruptionError(path, 0, 'it is missing')
     await replaceFile(disk, path, emptyTree(pageBytes))
-  }
+  } else await disk.syncDirectory(folder) // after `kill -9`, the file's name may be only in the page cache
   const handle = await disk.open(path, { mode: 'write' })
   try {
     const head = Buffer.alloc(PAGE_BYTES_MAX + PAGE_BYTES_MIN)

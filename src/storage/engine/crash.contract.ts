@@ -44,6 +44,10 @@ export function describeDurableEngine(name: string, open: OpenEngine, statesMax 
       await crashBeforeEveryChange(open, () => ({ keep: 'all' }))
     })
 
+    test('keeps what a start has read after kill -9, whenever the power fails afterwards', async () => {
+      for (let syncs = 1; await killAndCutPower(open, syncs); syncs += CASE_STEP);
+    })
+
     test(`has whole batches, and all durable ones, after ${states} random crashes`, async () => {
       for (let done = 0, run = seed; done < states; run++)
         done += await named(`LOGGERHEAD_SEED=${run}`, () => crashAgainAndAgain(open, run))
@@ -77,6 +81,31 @@ async function crashBeforeEveryChange(open: OpenEngine, cut: (number: number) =>
     })
   }
   return moments.length
+}
+
+/**
+ * Kills the process just before a sync, so that the next start reads what is only in the page cache. Then
+ * simulates a power cut before each change of that start. Returns false if the run has fewer syncs.
+ */
+async function killAndCutPower(open: OpenEngine, syncs: number): Promise<boolean> {
+  const [first, history] = [emptyDisk(), new EngineHistory(open)]
+  const killed = await new Promise<Moment | undefined>((resolve, reject) => {
+    let left = syncs
+    first.beforeChange = ({ kind }) => {
+      if (kind.startsWith('sync') && --left === 0) resolve(history.moment(first.kill()))
+    }
+    history.run(first, new SeededRandom(3), 60).then(() => resolve(undefined), reject)
+  })
+  if (!killed) return false
+  const again = new EngineHistory(open)
+  const disk = again.resume(killed)
+  const moments: Moment[] = []
+  const cuts: PowerCut[] = [{}, { random: new SeededRandom(syncs), order: 'weak' }]
+  disk.beforeChange = () => moments.push(...cuts.map(cut => again.moment(disk.afterCrash(cut))))
+  await again.run(disk, new SeededRandom(syncs), 0)
+  for (const [i, moment] of moments.entries())
+    await named(`killed before sync ${syncs}, power cut ${i}`, () => again.check(moment))
+  return true
 }
 
 /**

@@ -64,7 +64,7 @@ export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
   const manifest = await LsmManifest.read(disk, folder, settings.manifestBytes)
   // A process that has lost the lock may still remove its leftovers, so their numbers are not used again.
   for (const name of names) if (TREE_FILE.test(name)) manifest.reserve(Number.parseInt(name, 10))
-  if (manifest.isNew) await manifest.begin()
+  await (manifest.isNew ? manifest.begin() : manifest.syncFound())
   const around = new ReadAround({ clock, storeBytes: () => levels.version.tableBytes })
   const context = lsmContext(disk, folder, settings.cacheBytes, around)
   const levels: VersionSet = await VersionSet.open(context, manifest)

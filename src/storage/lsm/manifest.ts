@@ -13,7 +13,16 @@
  */
 
 import { crc32c } from '../../base/crc32c.ts'
-import { CorruptionError, type Disk, type File, hasCode, readIfExists, replaceFile } from '../../base/disk.ts'
+import {
+  CorruptionError,
+  type Disk,
+  type File,
+  hasCode,
+  parentOf,
+  readIfExists,
+  replaceFile,
+  withFile,
+} from '../../base/disk.ts'
 import { type DumpLine, dumpLine } from '../../base/dump-line.ts'
 import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
@@ -101,6 +110,15 @@ export class LsmManifest {
     this.#found = written
     this.#file = await this.#disk.open(this.#path, { mode: 'write' })
     this.#position = written.length
+  }
+
+  /**
+   * Makes durable what was read. After `kill -9`, the file's name or its last edit may be only in the page
+   * cache. A start removes tables and segments of the log on their word, so a power cut must not undo them.
+   */
+  async syncFound(): Promise<void> {
+    await withFile(this.#disk, this.#path, 'write', file => file.sync())
+    await this.#disk.syncDirectory(parentOf(this.#path))
   }
 
   /** Keeps a number from being given to a new file. Must be called before `begin`, which records it. */
