@@ -332,16 +332,29 @@ export async function replaceFile(
 }
 
 /**
- * Creates a folder and its missing parents, and syncs their names to disk. On Windows, this function syncs
- * nothing, because folders need no sync there. The loop only collects folders whose path contains a slash,
- * and paths on Windows contain backslashes instead.
+ * Creates a folder and its missing parents, and syncs their names to disk. An empty folder counts as new,
+ * because the process that created it may have been killed before the syncs.
  */
 export async function makeDurableDirectory(disk: Disk, folder: string): Promise<void> {
-  const made: string[] = []
-  for (let path = folder; /\/./.test(path) && !(await disk.exists(path)); path = parentOf(path))
-    made.push(path)
   await disk.makeDirectory(folder)
-  for (const path of made) await disk.syncDirectory(parentOf(path))
+  if ((await disk.list(folder)).every(isIgnoredFile)) await syncParents(disk, folder)
+}
+
+/**
+ * Syncs the names that lead to a path. On Windows, this function syncs nothing, because folders need no sync
+ * there. The loop only visits paths that contain a slash, and paths on Windows contain backslashes instead.
+ */
+export async function syncParents(disk: Disk, path: string): Promise<void> {
+  for (let inner = path; /\/./.test(inner); inner = parentOf(inner))
+    await disk.syncDirectory(parentOf(inner)).catch(ignoreForeign)
+}
+
+/** An entry with one of these errors has gone meanwhile, or is none that a broker could write. */
+const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ELOOP']
+
+/** Throws the error of a sync again, unless the entry is none of this program's concern. */
+export function ignoreForeign(error: unknown): void {
+  if (!FOREIGN_CODES.some(code => hasCode(error, code))) throw error
 }
 
 /** Files that operating systems and tools put into any folder. A folder with only these counts as empty. */

@@ -86,6 +86,16 @@ test('a later PUT removes what a crash has left, but not the upload of another b
   expect(await disk.list('/mnt/store/.uploads')).toEqual([])
 })
 
+test('a power cut cannot remove a root that a killed broker has created', async () => {
+  const [before, clock] = [new MemoryDisk(), new ManualClock()]
+  before.fail({ on: 'syncDirectory', wait: () => new Promise(() => {}) })
+  void open(before).put('a', bytes)
+  await clock.advance(10)
+  const disk = before.kill()
+  await open(disk).put('b', bytes)
+  expect(String(await open(disk.crash()).get('b'))).toBe('onetwo')
+})
+
 test('removes empty folders, and repeats a PUT whose new folder has gone that way', async () => {
   const disk = new MemoryDisk()
   const [store, other] = [open(disk), open(disk)]

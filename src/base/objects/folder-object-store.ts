@@ -9,7 +9,14 @@
  * its objects as missing, nor writes files that the volume would hide when it comes back.
  */
 
-import { hasCode, isIgnoredFile, makeDurableDirectory, parentOf, removeIfExists } from '../disk.ts'
+import {
+  hasCode,
+  isIgnoredFile,
+  makeDurableDirectory,
+  parentOf,
+  removeIfExists,
+  syncParents,
+} from '../disk.ts'
 import { findPermissionAdvice } from '../file-permission.ts'
 import { Semaphore } from '../semaphore.ts'
 import type { World } from '../world.ts'
@@ -46,6 +53,7 @@ export class FolderObjectStore implements ObjectStore {
   readonly #running = new Semaphore(RUNNING_MAX)
   #unfinished = 0
   #wasMounted = false
+  #isRootDurable = false
   #sweptMs = -Infinity
 
   constructor(
@@ -183,7 +191,8 @@ export class FolderObjectStore implements ObjectStore {
     if (!(await disk.exists(uploads))) {
       await this.#requireMounted()
       await makeDurableDirectory(disk, uploads)
-    }
+    } else if (!this.#isRootDurable) await syncParents(disk, uploads) // its creator may have been killed
+    this.#isRootDurable = true
     this.#wasMounted = true
     if (clock.mono() - this.#sweptMs < ABANDONED_MS) return
     this.#sweptMs = clock.mono()

@@ -55,6 +55,24 @@ test('all folders get the same cluster UUID, whenever the power fails while it i
   )
 })
 
+test('a power cut cannot remove a folder that a killed start has created', async () => {
+  const first = new MemoryDisk()
+  let disk = first
+  first.beforeChange = ({ kind }) => {
+    if (kind === 'syncDirectory') disk = first.kill()
+  }
+  await expect(openAll(first, ['/var/data'])).rejects.toThrow()
+  const [folder] = await openAll(disk, ['/var/data'])
+  expect(await requireIdentity(disk.crash(), '/var/data')).toMatchObject(folder!.identity)
+})
+
+test('a new folder may be below one that the broker cannot read', async () => {
+  const disk = new MemoryDisk({ folders: ['/home/user'] })
+  disk.fail({ on: 'syncDirectory', path: /^\/home$/, code: 'EACCES', times: Infinity })
+  await openAll(disk, ['/home/user/data'])
+  await requireIdentity(disk.crash(), '/home/user/data')
+})
+
 test('a new folder gets an identity, and keeps it', async () => {
   const disk = new MemoryDisk()
   const first = await open(disk)

@@ -2,16 +2,12 @@
  * Makes a folder durable that another program has written. `cp`, `rsync` and `tar` sync nothing, and a record
  * that is appended to such a folder is only as safe as the files and names that lead to it.
  */
-import { type Disk, hasCode, isIgnoredFile, parentOf, withFile } from '../../base/disk.ts'
-
-/** An entry with one of these errors has gone meanwhile, or is none that a broker could write. */
-const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ELOOP']
+import { type Disk, hasCode, ignoreForeign, isIgnoredFile, syncParents, withFile } from '../../base/disk.ts'
 
 /** Takes one sync for each file and folder. */
 export async function syncCopy(disk: Disk, root: string): Promise<void> {
   await syncEntry(disk, root)
-  for (let path = root; /\/./.test(path); path = parentOf(path))
-    await disk.syncDirectory(parentOf(path)).catch(ignoreForeign)
+  await syncParents(disk, root)
 }
 
 async function syncEntry(disk: Disk, path: string): Promise<void> {
@@ -23,8 +19,4 @@ async function syncEntry(disk: Disk, path: string): Promise<void> {
   for (const name of names.filter(one => one !== '.lock' && !isIgnoredFile(one)))
     await syncEntry(disk, `${path}/${name}`).catch(ignoreForeign)
   await disk.syncDirectory(path)
-}
-
-function ignoreForeign(error: unknown): void {
-  if (!FOREIGN_CODES.some(code => hasCode(error, code))) throw error
 }
