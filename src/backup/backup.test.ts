@@ -57,6 +57,13 @@ test('a backup opens as a folder that was closed cleanly, and its broker continu
   expect(await recordsOfCopy(one.disk)).toEqual(['0 a=1', '1 b=1', '2 c=1'])
 })
 
+test('a finished backup in a new folder survives a power cut', async () => {
+  const one = await openFolder()
+  await append(one, [{ key: 'a', value: '1' }])
+  await backUpOf(one)
+  expect(await recordsOfCopy(one.disk.crash())).toEqual(['0 a=1'])
+})
+
 test('the backup of a stopped broker reports a partition whose folder is missing', async () => {
   const one = await openFolder()
   await append(one, [{ key: 'a', value: '1' }])

@@ -25,6 +25,7 @@ import {
   type Disk,
   hasCode,
   LockedError,
+  makeDurableDirectory,
   readIfExists,
   replaceFile,
   UnlockableError,
@@ -182,7 +183,7 @@ async function begin({ disk, from, to }: BackupOptions): Promise<CopiedDirectory
   if (present.some(name => name !== 'lost+found'))
     throw new DataFolderError(`${to} is not empty: choose a new or empty directory for the backup.`)
   for (const { from, to } of directories) {
-    await disk.makeDirectory(to)
+    await makeDurableDirectory(disk, to)
     await replaceFile(disk, `${to}/${INCOMPLETE_FILE}`, Buffer.from(`A backup of ${from}, not finished.\n`))
   }
   return directories
