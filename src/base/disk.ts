@@ -350,7 +350,7 @@ export async function syncParents(disk: Disk, path: string): Promise<void> {
 }
 
 /** An entry with one of these errors has gone meanwhile, or is none that a broker could write. */
-const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ELOOP']
+const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ENOTSUP', 'ELOOP']
 
 /** Throws the error of a sync again, unless the entry is none of this program's concern. */
 export function ignoreForeign(error: unknown): void {

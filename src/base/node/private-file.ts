@@ -1,11 +1,14 @@
 /** Writes files that contain secrets. */
 import { rename, rm, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { ignoreForeign } from '../disk.ts'
 import { OWNER_ONLY, retryingOn } from './file-calls.ts'
+import { NodeDisk } from './node-disk.ts'
 
 const retrying = retryingOn(process.platform)
 
 /**
- * Replaces a file atomically. Only the owner can read the new file, even while it is being written. On
+ * Replaces a file atomically and durably. Only the owner can read the new file, even while it is written. On
  * Windows, the rights of the folder apply instead. If the contents end with an error, nothing is replaced.
  */
 export async function writePrivateFile(
@@ -22,4 +25,5 @@ export async function writePrivateFile(
     await retrying(() => rm(aside, { force: true }))
     throw error
   }
+  await new NodeDisk().syncDirectory(dirname(path)).catch(ignoreForeign)
 }
