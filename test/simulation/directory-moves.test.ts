@@ -9,6 +9,7 @@ import { silentLogger } from '../../src/base/logger.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
 import { ReplicaCatalogue } from '../../src/storage/directory/replica-catalogue.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
+import { copyFolder } from '../support/fixtures/copied-folder.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 /** The first directory contains the metadata log. */
@@ -217,6 +218,32 @@ describe.each([1, 3])('after an interrupted move on one of %i brokers', brokers 
     )
   })
 })
+
+test.each([
+  [1, 'empty'],
+  [1, 'as old'],
+  [3, 'empty'],
+  [3, 'as old'],
+])('with %i brokers, a source from before a move keeps its copy if the target is %s', (brokers, target) =>
+  SimulatedCluster.playOn({ ...OPTIONS, brokers, logger: silentLogger }, async cluster => {
+    const move = new Move(cluster, true)
+    const stop = () => cluster.brokers.get(move.nodeId)!.close()
+    await move.createIn('/data/b')
+    await stop()
+    const snapshot = move.host.disk.afterCrash({})
+    await cluster.start(move.nodeId)
+    await move.moveTo('/data/c')
+    await cluster.until(() => move.isDone && move.node.moves.count === 0)
+    await stop()
+    const { disk } = move.host
+    for (const root of ['/data/b', '/data/c']) await disk.removeDirectory(root)
+    for (const root of target === 'empty' ? ['/data/b'] : ['/data/b', '/data/c'])
+      await copyFolder(snapshot, root, disk, root)
+    await cluster.start(move.nodeId)
+    await cluster.pause(2_000)
+    expect(await move.copies()).toEqual([expect.stringMatching(/^\/data\/b\/t-0\..*-stray$/)])
+  }),
+)
 
 test('a controller that is deposed while it records its own move keeps every record', async () => {
   for (let ms = 0, isDone = false; !isDone; ms += 3)

@@ -185,15 +185,15 @@ export class Partitions {
     return topic !== undefined && this.#homeOf(topic, identity.partition)?.directory === directory
   }
 
-  /** Returns whether the metadata lists a replica on this node, but its directory has no usable log of it. */
-  isMissing(identity: LogIdentity): boolean {
+  /** Returns whether the metadata lists a replica on this node, but no usable log of it reaches an offset. */
+  isMissing(identity: LogIdentity, endOffset: number): boolean {
     const topic = this.#topicOf(identity)
     if (!topic) return false
     const home = this.#homeOf(topic, identity.partition)
     if (!home)
       return replicasOf(topic.partitions[identity.partition]!).some(one => one.nodeId === this.#nodeId)
     const log = home.directory?.findLog(identity)
-    return !log || log.damage !== undefined
+    return !log || log.damage !== undefined || log.endOffset < endOffset
   }
 
   /** Returns the topic of a replica, unless the partition was deleted or has another incarnation now. */

@@ -21,7 +21,8 @@ export function fateOf(
   // Early versions did not store `addedAt`. The metadata log still has the id of a deleted topic.
   const isKnown = addedAt ? metadataLog.includes(addedAt) : knownTopics.has(topicId.toString('base64url'))
   if (!isKnown) return 'keep'
-  const isLastCopy = replica.isMoving && partitions.isMissing(replica)
+  // After a move, the other directory may have been lost, or restored from a snapshot.
+  const isLastCopy = partitions.isMissing(replica, directory.findLog(replica)?.endOffset ?? 0)
   return isLastCopy || partitions.isPassedOver(replica, replica.voters) ? 'stray' : 'remove'
 }
 
