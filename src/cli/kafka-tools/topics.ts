@@ -3,15 +3,12 @@ import { describeConfigs } from '../../client/admin/configs.ts'
 import type { KnownPartition, KnownTopic } from '../../client/cluster-view.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { isCoordinatorTopic } from '../../protocol/internal/topic-names.ts'
 import { InputError } from '../failure.ts'
 import { parseCount } from '../numbers.ts'
 import { listTopics, parseExpression } from '../topic-names.ts'
 import { CONNECTION_OPTIONS, type KafkaTool } from './tool.ts'
 import type { ToolRun } from './tool-run.ts'
-
-/** The internal topics that Kafka has too. Scripts would take the others for topics of an application. */
-const KAFKA_INTERNAL = [GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_STATE_TOPIC]
 
 /** The options that show only partitions with a problem. */
 const problems: Readonly<Record<string, (partition: KnownPartition) => boolean>> = {
@@ -123,8 +120,9 @@ function parseTopicPattern(text: string): RegExp {
 async function findMatches(tool: ToolRun, client: KafkaClient): Promise<KnownTopic[]> {
   const pattern = parseTopicPattern(tool.find('--topic') ?? '.*')
   const topics = await listTopics(client, { internal: !tool.has('--exclude-internal') })
+  // Scripts would take internal topics that Kafka does not have for topics of an application.
   return topics.filter(
-    ({ name, isInternal }) => pattern.test(name) && (!isInternal || KAFKA_INTERNAL.includes(name)),
+    ({ name, isInternal }) => pattern.test(name) && (!isInternal || isCoordinatorTopic(name)),
   )
 }
 

@@ -5,7 +5,11 @@
  * If broker 1 leads too many partitions and broker 3 too few, but they share none, others help: 2 takes over
  * a partition from 1, and 3 takes over one from 2. `findChain` finds such chains. When there is none, no
  * other choice of leaders is more even.
+ *
+ * A coordinator moves only to spread its own topic. Its move interrupts all its groups or transactions, and
+ * some clients report that as an error, so it must not follow each topic that is created or deleted.
  */
+import { isCoordinatorTopic } from '../../protocol/internal/topic-names.ts'
 import { isUneven, type PlannedBroker, type PlanSteps, type ReplicaLayout } from './replica-layout.ts'
 
 /** For each leader, a partition that it could hand over to each other broker. */
@@ -41,12 +45,14 @@ function improve(
   index: number,
   { onlyWithinTopic }: { onlyWithinTopic: boolean },
 ): boolean {
-  if (layout.partitions[index]!.isPinned) return false
+  const { topic, isPinned } = layout.partitions[index]!
+  if (isPinned) return false
   const replicas = layout.replicas[index]!
   const leader = replicas[0]!
+  const leadInTopic = (one: PlannedBroker) => layout.ledOfTopic(index, leader) - layout.ledOfTopic(index, one)
   const isOfUse = (one: PlannedBroker) =>
     leader.led - one.led >= 2 &&
-    (!onlyWithinTopic || layout.ledOfTopic(index, one) < layout.ledOfTopic(index, leader))
+    (isCoordinatorTopic(topic) ? leadInTopic(one) >= 2 : !onlyWithinTopic || leadInTopic(one) >= 1)
   const [next] = replicas.filter(isOfUse).sort((a, b) => a.led - b.led)
   if (next) lead(layout, index, next)
   return next !== undefined
@@ -60,7 +66,8 @@ function* handoversOf(layout: ReplicaLayout): PlanSteps<Handovers> {
   const handovers: Handovers = new Map(layout.brokers.map(one => [one, new Map()]))
   yield* layout.visit(index => {
     const replicas = layout.replicas[index]!
-    if (!layout.partitions[index]!.isPinned)
+    const { topic, isPinned } = layout.partitions[index]!
+    if (!isPinned && !isCoordinatorTopic(topic))
       for (const to of replicas) handovers.get(replicas[0]!)!.set(to, index)
     return false
   })

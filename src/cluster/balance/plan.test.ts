@@ -145,6 +145,26 @@ test('numbers within the tolerance stay as they are', () => {
   expect(planAtOnce(on(106, 94), goal)).toHaveLength(6)
 })
 
+test('coordinators keep their leaders when other topics make the brokers uneven', () => {
+  const groups = topic('__consumer_offsets', [1, 2], [1, 2], [2, 1])
+  const others = [...topic('a', [1, 2]), ...topic('b', [1, 2])]
+  const moved = (partitions: PlacedPartition[]) =>
+    planAtOnce(partitions, { brokers: withoutRacks(2) }).map(move => move.topic)
+  expect(moved([...groups, ...others])).toEqual(['a'])
+  expect(moved([...groups, ...others.map(one => ({ ...one, isPinned: true }))])).toEqual([])
+})
+
+test('coordinators keep their replicas when other topics make the brokers uneven', () => {
+  const partitions = [...topic('__consumer_offsets', [1], [1], [2]), ...topic('a', [1]), ...topic('b', [1])]
+  expect(planAtOnce(partitions, { brokers: withoutRacks(2) }).map(move => move.topic)).toEqual(['a'])
+})
+
+test('coordinators change their leaders if one broker has most of them', () => {
+  const groups = topic('__consumer_offsets', [1, 2], [1, 2], [1, 2], [1, 2])
+  const leaders = planBalance(groups, { brokers: withoutRacks(2) }).map(([first]) => first)
+  expect(leaders.sort()).toEqual([1, 1, 2, 2])
+})
+
 test('a pinned partition moves only from a broker that is gone', () => {
   const pinned = topic('t', [1, 2], [1, 2], [1, 2], [1, 2]).map(one => ({ ...one, isPinned: true }))
   const brokers = withoutRacks(4).map(one => ({ ...one, host: `${(one.id - 1) >> 1}` }))

@@ -13,6 +13,7 @@
  *
  * A second plan after the first one has been carried out changes nothing, unless a disk is still full.
  */
+import { isCoordinatorTopic } from '../../protocol/internal/topic-names.ts'
 import { overlapOf, PARTNERS } from '../controller/placement.ts'
 import { balanceLeaders } from './leaders.ts'
 import {
@@ -249,13 +250,16 @@ function* evenReplicas(layout: ReplicaLayout, tolerance: number): PlanSteps {
 
 /**
  * Looks at each replica once, and moves it if another broker has at least two replicas less. Returns whether
- * any was moved.
+ * any was moved. A coordinator moves only to spread its own topic; `leaders.ts` says why.
  */
 function moveWhere(layout: ReplicaLayout, isGood: IsGood): PlanSteps<boolean> {
+  const isCoordinator = (index: number) => isCoordinatorTopic(layout.partitions[index]!.topic)
   const findTarget = (index: number, from: PlannedBroker) => {
     for (const to of layout.open) {
       if (from.held - to.held < 2) return undefined
       layout.spend(1)
+      if (isCoordinator(index) && layout.heldOfTopic(index, from) - layout.heldOfTopic(index, to) < 2)
+        continue
       if (canMove(layout.replicas[index]!, from, to) && isGood(index, from, to)) return to
     }
     return undefined

@@ -19,6 +19,11 @@ export const SCHEMAS_TOPIC = '_schemas'
  */
 export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
+/** Returns whether the leaders of a topic's partitions are coordinators. Kafka has no other internal topics. */
+export function isCoordinatorTopic(topic: string): boolean {
+  return topic === GROUP_TOPIC || topic === TRANSACTION_TOPIC || topic === SHARE_STATE_TOPIC
+}
+
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */
 export function isSystemTopic(topic: string): boolean {
   return topic.startsWith('__') || topic === SCHEMAS_TOPIC
