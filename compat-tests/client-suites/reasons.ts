@@ -36,6 +36,15 @@ export const reasons: Readonly<Record<string, readonly Reason[]>> = {
       text: 'The reader joins its group before the topic exists, and keeps its empty assignment.',
     },
   ],
+  librdkafka: [
+    {
+      tests: ['0174-share_consumer_concurrency'],
+      failsOn: 'kafka',
+      text:
+        'Its producers flush after every few records. On two cores, Kafka does not finish within the time ' +
+        'limits of the test.',
+    },
+  ],
   sarama: [
     {
       tests: ['TestFuncAdminListConsumerGroupOffsets', 'TestFuncTxnProduceWithBrokerFailure'],
