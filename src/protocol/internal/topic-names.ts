@@ -19,7 +19,7 @@ export const SCHEMAS_TOPIC = '_schemas'
  */
 export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
-/** Returns whether the leaders of a topic's partitions are coordinators. Kafka has no other internal topics. */
+/** Returns whether a topic's leaders are coordinators. Kafka has no other internal topics. */
 export function isCoordinatorTopic(topic: string): boolean {
   return topic === GROUP_TOPIC || topic === TRANSACTION_TOPIC || topic === SHARE_STATE_TOPIC
 }

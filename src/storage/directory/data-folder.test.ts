@@ -67,10 +67,10 @@ test('a power cut cannot remove a folder that a killed start has created', async
 })
 
 test('a new folder may be below one that the broker cannot read', async () => {
-  const disk = new MemoryDisk({ folders: ['/home/user'] })
-  disk.fail({ on: 'syncDirectory', path: /^\/home$/, code: 'EACCES', times: Infinity })
-  await openAll(disk, ['/home/user/data'])
-  await requireIdentity(disk.crash(), '/home/user/data')
+  const disk = new MemoryDisk({ folders: ['/srv/app'] })
+  disk.fail({ on: 'syncDirectory', path: /^\/srv$/, code: 'EACCES', times: Infinity })
+  await openAll(disk, ['/srv/app/data'])
+  await requireIdentity(disk.crash(), '/srv/app/data')
 })
 
 test('a new folder gets an identity, and keeps it', async () => {
