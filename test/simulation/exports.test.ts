@@ -12,9 +12,11 @@ import { findFailure } from './failure.ts'
 
 describe.each(['volumes', 'files'] as const)('%s', only => {
   test('the clients give each rule something to check', async () => {
-    const run = new ClusterRun(only === 'volumes' ? 2 : 1, { only })
-    await run.play()
-    expect(Object.entries(run.counts[only]!).filter(([, count]) => count === 0)).toEqual([])
+    // One run can miss a rare event, and any change to the broker changes what a seed does.
+    const runs = [1, 2, 3].map(seed => new ClusterRun(seed, { only }))
+    for (const run of runs) await run.play()
+    const counts = runs.map(run => run.counts[only]!)
+    expect(Object.keys(counts[0]!).filter(name => counts.every(one => one[name] === 0))).toEqual([])
   })
 
   test.each(seedsOf(casesByEffort({ quick: 1, ci: 1, long: 1_000 })))(
