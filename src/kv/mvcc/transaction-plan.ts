@@ -65,6 +65,8 @@ export class TxnPlanner {
   copiedBytes = 0
   /** Whether an operation of the plan may change a key. */
   hasWrites = false
+  /** Without `checksLeases`, the leases of the puts that were planned so far, even if `plan` has failed. */
+  readonly uncheckedLeases = new Set<bigint>()
 
   /** `revisions` are those of the store before the command. */
   constructor(engine: EngineReader, revisions: Revisions, source: PlanSource = {}) {
@@ -108,6 +110,7 @@ export class TxnPlanner {
       if (this.copiedBytes > PLAN_LIMITS.copiedBytes) throw new KvError('CHANGE_TOO_LARGE')
     }
     if (wanted !== 0n && this.#checksLeases) await requireLease(this.#engine, wanted)
+    else if (lease !== 0n) this.uncheckedLeases.add(lease)
   }
 
   async #get(key: Buffer): Promise<KeyVersion | undefined> {

@@ -28,7 +28,7 @@ import { branchesOf, shareOf, type TxnFootprint, txnFootprintOf, writesOf } from
 import { endingLeaseKey, type KvSpan, spanOf } from '../mvcc/keys.ts'
 import { hullOf } from '../mvcc/spans.ts'
 import { MvccTransaction } from '../mvcc/transaction.ts'
-import { TxnPlanner } from '../mvcc/transaction-plan.ts'
+import { requireLease, TxnPlanner } from '../mvcc/transaction-plan.ts'
 import { WriteSet } from '../mvcc/write-set.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 import { LARGE_REQUEST_BYTES, type RegionRouter, requireRegionResult } from './region-router.ts'
@@ -227,7 +227,8 @@ export class RegionTransactions {
     const revisions = { revision, compactedRevision, partialChanges: 0 }
     // All keys come from views, so the engine is never read.
     const engine = this.#root.machine.engine
-    const plan = await new TxnPlanner(engine, revisions, { before, checksLeases: false }).plan(command.txn!)
+    const planner = new TxnPlanner(engine, revisions, { before, checksLeases: false })
+    const plan = await planner.plan(command.txn!).catch(error => this.#throwFirst(planner, error))
     const writeSet = new WriteSet(before, revision + 1)
     const runsOf = new Map<number, number[]>()
     const takePart = () => {
@@ -254,6 +255,18 @@ export class RegionTransactions {
       branches: branchesOf(plan),
       shares,
     }
+  }
+
+  /** Throws the error of a plan, or LEASE_NOT_FOUND if an earlier put names a missing lease, as etcd does. */
+  async #throwFirst({ uncheckedLeases }: TxnPlanner, error: unknown): Promise<never> {
+    if (uncheckedLeases.size === 0 || !(error instanceof KvError)) throw error
+    await this.#root.whenCurrent()
+    await this.#root.machine.atOnce(async engine => {
+      // A lease exists for clients until its keys are deleted.
+      for (const lease of uncheckedLeases)
+        if (!(await engine.get(endingLeaseKey(lease)))) await requireLease(engine, lease)
+    })
+    throw error
   }
 }
 

@@ -93,6 +93,22 @@ test('a lease whose time is over takes its keys in all regions with it, at one r
     await expect(store.put({ key: b('q'), lease: 7n })).rejects.toMatchObject({ error: 'LEASE_NOT_FOUND' })
   }))
 
+test('a transaction with a missing lease and another mistake gets the error of the earlier one', () =>
+  playSplit(async store => {
+    await store.propose({ grant: { lease: 7n, ttl: 60 } })
+    const errorOf = (...success: RequestOp[]) => store.transact({ success }).catch(({ error }) => error)
+    const put = completeMessage(PutRequest, { key: b('q'), ignoreValue: true })
+    const range = completeMessage(RangeRequest, { key: b('q'), revision: 2 ** 50 })
+    for (const [operation, error] of [
+      [completeMessage(RequestOp, { put }), 'KEY_NOT_FOUND'],
+      [completeMessage(RequestOp, { range }), 'FUTURE_REVISION'],
+    ] as const) {
+      expect(await errorOf(putOf('a', 8n), operation)).toBe('LEASE_NOT_FOUND')
+      expect(await errorOf(operation, putOf('a', 8n))).toBe(error)
+      expect(await errorOf(putOf('a', 7n), operation)).toBe(error)
+    }
+  }))
+
 test('a watch from before the first split goes on, and a compaction right after a write does not end it', () =>
   SimulatedCluster.play(async cluster => {
     const store = await storeOn(cluster)

@@ -21,7 +21,7 @@ const BORDERS = ['b', 'c+', 'e', 'f', 'h', 'j', 'k']
 /** The fields that hold a revision. */
 const REVISIONS = ['revision', 'create', 'mod']
 
-test.each(seedsOf(byEffort({ quick: 1, ci: 1, long: 300 })))(
+test.each(seedsOf(byEffort({ quick: 1, ci: 1, long: 300 }), [40323069]))(
   'eight regions answer as one region does (seed %i)',
   async seed => {
     const [one, eight] = [await play(seed, []), await play(seed, BORDERS)]
