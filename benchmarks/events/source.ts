@@ -42,7 +42,7 @@ export async function writeEvents(broker: Broker, topic: string, count: number, 
     return (await produce(connection, { topic, partition: 0 }, batch)).errorCode
   }
   const errorCodes: (number | Promise<number>)[] = []
-  for (const began = performance.now(); sentAt.length < count; ) {
+  for (const began = performance.now(); sentAt.length < count;) {
     if (!perSecond) errorCodes.push(await write(Math.min(BATCH_RECORDS, count - sentAt.length)))
     else if (performance.now() - began >= (sentAt.length * 1_000) / perSecond) errorCodes.push(write(1))
     else await sleep(1)

@@ -113,7 +113,7 @@ export class ApiServer {
   /** Lists all objects of a path. Without a limit, they come in one page. */
   async list(path: string, limit = 0): Promise<KubeList> {
     const items: KubeObject[] = []
-    for (let next = ''; ; ) {
+    for (let next = ''; ;) {
       const query = `limit=${limit}&continue=${encodeURIComponent(next)}`
       const page = await this.call<KubeList>('GET', `${path}?${query}`)
       items.push(...page.items)

@@ -110,7 +110,7 @@ class Objects {
 
   /** Applies the changes after a version, until the object `last` appears. */
   async #follow(after: number, last: string): Promise<void> {
-    for (let version = after; ; ) {
+    for (let version = after; ;) {
       for await (const { type, object } of server.watch(this.#path, `${version}`)) {
         if (type === 'ERROR') throw new Error(`the watch after ${version} failed: ${JSON.stringify(object)}`)
         const { name } = object.metadata

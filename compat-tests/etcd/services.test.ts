@@ -320,7 +320,7 @@ async function joined(client: RawClient, request: object): Promise<unknown> {
   stream.send(request)
   stream.end()
   const kvs: unknown[] = []
-  for (let last: object = {}; ; ) {
+  for (let last: object = {}; ;) {
     const next = await stream.next()
     if (next === 'end') return { ...last, kvs }
     const { rangeResponse } = next as { rangeResponse?: { kvs: unknown[] } }

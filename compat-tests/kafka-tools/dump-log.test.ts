@@ -96,7 +96,7 @@ async function fill({ bootstrap }: BrokerProcess): Promise<void> {
 /** Returns text that looks random but is the same in every run. */
 function noise(seed: number, length: number): string {
   let text = ''
-  for (let state = seed + 1; text.length < length; ) {
+  for (let state = seed + 1; text.length < length;) {
     state = Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 0x9e3779b9
     text += (state >>> 0).toString(36)
   }

@@ -42,7 +42,7 @@ CompressionCodecs[CompressionTypes.Snappy] = codec(
 async function readSnappy(bytes: Buffer): Promise<Buffer> {
   const isFramed = bytes.subarray(0, 8).equals(Buffer.from('82534e4150505900', 'hex'))
   const blocks: Buffer[] = []
-  for (let at = isFramed ? 16 : 0; at < bytes.length; ) {
+  for (let at = isFramed ? 16 : 0; at < bytes.length;) {
     const length = isFramed ? bytes.readInt32BE(at) : bytes.length
     if (isFramed) at += 4
     blocks.push(Buffer.from(await snappy.uncompress(bytes.subarray(at, at + length), { asBuffer: true })))

@@ -49,7 +49,7 @@ async function fill(client: Client, topic: string, bytes: number): Promise<void>
 function producedRate(client: Client, topic: string): Promise<number> {
   return withProducer(client, async producer => {
     const begun = performance.now()
-    for (let sent = 0; ; ) {
+    for (let sent = 0; ;) {
       await producer.send({ topic, messages: [{ value: Buffer.alloc(100_000) }] })
       sent += 100_000
       const seconds = (performance.now() - begun) / 1_000

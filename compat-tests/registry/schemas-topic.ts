@@ -12,7 +12,7 @@ type Address = Pick<Endpoint, 'host' | 'port'>
 export async function readSchemasTopic({ host, port }: Address, topic = '_schemas'): Promise<StoredRecord[]> {
   const connection = await Connection.open(host, port)
   const records: StoredRecord[] = []
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { errorCode, highWatermark, bytes } = await fetch(connection, { topic, partition: 0 }, offset)
     if (errorCode !== 0) throw new Error(`fetching ${topic} failed with the error code ${errorCode}`)
     if (offset >= highWatermark) break

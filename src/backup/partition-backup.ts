@@ -230,7 +230,7 @@ export async function copyFile(work: CopyWork, from: string, to: string, positio
 
 async function copyBytes({ onBytes }: CopyWork, source: File, target: File, position: number): Promise<void> {
   const end = await source.size()
-  for (let at = position; at < end; ) {
+  for (let at = position; at < end;) {
     const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, end - at))
     const bytes = await source.read(at, chunk)
     if (bytes === 0) return

@@ -142,7 +142,7 @@ class Layers {
   finish(position: number, into: Uint8Array, lowerLength: number): number {
     const length = Math.max(0, Math.min(into.length, this.size - position))
     into.fill(0, Math.min(lowerLength, length), length)
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, length - done)
       const page = this.#pages.get((position + done - inPage) / PAGE_BYTES)
@@ -158,7 +158,7 @@ class Layers {
   }
 
   write(position: number, bytes: Uint8Array): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, bytes.length - done)
       const [start, part] = [position + done - inPage, bytes.subarray(done, done + count)]

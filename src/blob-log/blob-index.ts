@@ -278,7 +278,7 @@ export class IndexView implements BlobQueryView {
       else values.push({ value: inlineValueOf(entry), index })
     }
     const match: IndexVisitor = (entry, keyAt) => {
-      for (let order = -1; order < 0; ) {
+      for (let order = -1; order < 0;) {
         order = compareRanges(keys[index]!, 0, keys[index]!.length, entry.key, keyAt, entry.keyEnd)
         if (order === 0) add(entry, keyAt)
         if (order <= 0) index++

@@ -30,7 +30,7 @@ const CHUNK_BYTES = 256 << 10
 export async function* fileChunks(disk: Disk, path: string, from = 0): AsyncGenerator<Buffer> {
   const file = await disk.open(path, { mode: 'read' })
   try {
-    for (let position = from; ; ) {
+    for (let position = from; ;) {
       const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
       const length = await file.read(position, chunk)
       if (length === 0) return

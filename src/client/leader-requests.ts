@@ -32,7 +32,7 @@ export async function sendToLeaders<Item extends TopicPartition, Response>(
 ): Promise<LeaderOutcome<Response>[]> {
   const outcomes = new Map<Item, LeaderOutcome<Response> | ConnectionError>()
   const pauses = client.pauses()
-  for (let open = items; ; ) {
+  for (let open = items; ;) {
     if (!trustsView || open !== items) await client.refresh([...new Set(open.map(({ topic }) => topic))])
     await Promise.all(
       [...byLeader(client, open, outcomes)].map(([leader, part]) =>

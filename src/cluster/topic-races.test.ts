@@ -55,7 +55,7 @@ async function append(partition: Partition, value: string): Promise<void> {
 
 async function readAll(partition: Partition): Promise<string[]> {
   const values: string[] = []
-  for (let offset = partition.logStartOffset; offset < partition.highWatermark; ) {
+  for (let offset = partition.logStartOffset; offset < partition.highWatermark;) {
     const slice = await partition.read(offset, 1 << 20, 0, true)
     for (const part of slice.parts) {
       for (const at of batchPositions(part)) {

@@ -112,7 +112,7 @@ async function findFirstKept(partition: Partition, time: RetentionClock): Promis
 
 /** Yields the records of each batch, also from a bucket. They share the bytes of their batch equally. */
 async function* partsOf(partition: Partition, endOffset: number): AsyncGenerator<Expirable[]> {
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const offset = Math.max(next, partition.logStartOffset)
     if (offset >= endOffset) return
     const slice = await partition.read(offset, READ_BYTES, IsolationLevel.READ_UNCOMMITTED, true)

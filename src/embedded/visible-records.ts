@@ -29,7 +29,7 @@ export async function* visibleRecords(
 ): AsyncGenerator<FetchedRecords> {
   const level = IsolationLevel[isolation === 'read_committed' ? 'READ_COMMITTED' : 'READ_UNCOMMITTED']
   const end = endOf(partition, isolation)
-  for (let next = from; ; ) {
+  for (let next = from; ;) {
     const offset = Math.max(next, partition.logStartOffset)
     if (offset >= end) return
     const slice = await untilLoaded(() => readIsolated(partition, offset, READ_BYTES, level, true))

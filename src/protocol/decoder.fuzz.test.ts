@@ -135,7 +135,7 @@ test(`corrupted headers and streams do no harm (LOGGERHEAD_SEED=${seed})`, () =>
       () => {
         const deliver = (frame: Buffer) => void readRequestHeader(new Reader(frame), flexibleSince)
         const assembler = new FrameAssembler({ frameBytesMax: 100 << 20, deliver })
-        for (let at = 0; at < stream.length; ) {
+        for (let at = 0; at < stream.length;) {
           const end = at + 1 + random.below(64)
           assembler.push(stream.subarray(at, end))
           at = end

@@ -39,7 +39,7 @@ test('the same frames are delivered however the stream is split', () => {
   for (const most of [1, 3, 100, 5000, 65_536, 300_000]) {
     const { into, frames } = assembler()
     const limit = most === 1 ? 200_000 : stream.length
-    for (let at = 0; at < limit; ) {
+    for (let at = 0; at < limit;) {
       const end = Math.min(limit, at + 1 + random.below(most))
       into.push(Buffer.from(stream.subarray(at, end)))
       at = end

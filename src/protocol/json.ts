@@ -11,12 +11,7 @@ import { isUuid } from './uuid.ts'
 import { EncodeError } from './writer.ts'
 
 export type MessageJson =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly MessageJson[]
-  | { readonly [key: string]: MessageJson }
+  null | boolean | number | string | readonly MessageJson[] | { readonly [key: string]: MessageJson }
 
 /** Converts a decoded message to JSON. */
 export function messageToJson(

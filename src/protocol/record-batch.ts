@@ -165,7 +165,7 @@ export function recordCountOf(buffer: Buffer, at: number): number {
  * end.
  */
 export function* batchPositions(buffer: Buffer, start = 0, end = buffer.length): Generator<number, void> {
-  for (let at = start; at + BATCH_LENGTH_END <= end; ) {
+  for (let at = start; at + BATCH_LENGTH_END <= end;) {
     const next = at + batchBytesOf(buffer, at)
     if (next < at + BATCH_HEADER_BYTES || next > end) return
     yield at

@@ -26,7 +26,7 @@ export class PrincipalRules {
   /** Returns the rules in a text, or undefined if it has a mistake. */
   static parse(text: string): PrincipalRules | undefined {
     const rules: Rule[] = []
-    for (let rest = text; rest.trim() !== ''; ) {
+    for (let rest = text; rest.trim() !== '';) {
       const found = RULE.exec(rest)
       if (!found) return undefined
       const [whole, pattern = '.*', replacement = '$0', letters = ''] = found

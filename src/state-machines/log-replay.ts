@@ -72,7 +72,7 @@ export class LogReplay implements ReplayHandle {
     const { log } = this.#options
     try {
       // A read that brings nothing would bring nothing again, unless more was committed meanwhile.
-      for (let end = this.#appliedEnd; end < log.committedEnd && !this.#isClosed; ) {
+      for (let end = this.#appliedEnd; end < log.committedEnd && !this.#isClosed;) {
         end = log.committedEnd
         await this.#applyCommitted()
       }

@@ -122,7 +122,7 @@ export function* framesIn(
   bytes: Buffer,
   { alignment, owner, start = 0 }: { alignment: number; owner?: Buffer; start?: number },
 ): Iterable<FoundFrame> {
-  for (let at = 0; at + FRAME_HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + FRAME_HEADER_BYTES <= bytes.length;) {
     const expected = owner ?? bytes.subarray(at + OWNER_AT, at + OWNER_AT + OWNER_BYTES)
     const header = findFrame(bytes, at, expected, start + at)
     if (header) yield { header, at }

@@ -35,9 +35,7 @@ export interface WriteOptions {
 
 /** An operation in a batch. */
 export type StoreOperation<K, V> =
-  | { type: 'put'; key: K; value: V }
-  | { type: 'delete'; key: K }
-  | ({ type: 'clear' } & Range<K>)
+  { type: 'put'; key: K; value: V } | { type: 'delete'; key: K } | ({ type: 'clear' } & Range<K>)
 
 export interface StoreParts<K, V> extends Encodings<K, V> {
   readonly engine: KeyValueEngine

@@ -255,7 +255,7 @@ class Stream {
  */
 function framesOf(stream: Buffer): { expected: Expected[]; isPartial: boolean } {
   const expected: Expected[] = []
-  for (let at = 0; at + 4 <= stream.length; ) {
+  for (let at = 0; at + 4 <= stream.length;) {
     const size = stream.readInt32BE(at)
     if (size < 8 || size > FRAME_BYTES_MAX) {
       // An impossible size must make the broker close the connection. The test waits until this happens,

@@ -87,7 +87,7 @@ async function read(client: RawClient, offset: number): Promise<number> {
 
 async function writeAndRead(): Promise<void> {
   const client = await RawClient.connect(port)
-  for (let next = written; !isStopping; ) {
+  for (let next = written; !isStopping;) {
     await writeOne(client)
     next = await read(client, next)
     await pause(STEP_MS)
@@ -106,7 +106,7 @@ async function ask(): Promise<void> {
 
 async function readAll(): Promise<void> {
   const client = await RawClient.connect(port)
-  for (let next = 0; next < written; ) next = await read(client, next)
+  for (let next = 0; next < written;) next = await read(client, next)
   await client.close()
 }
 

@@ -30,12 +30,7 @@ const group = 'churned-group'
 const pauseMs = 10
 
 type Step =
-  | 'CreateTopics'
-  | 'DeleteTopics'
-  | 'AlterClientQuotas'
-  | 'OffsetCommit'
-  | 'JoinGroup'
-  | 'LeaveGroup'
+  'CreateTopics' | 'DeleteTopics' | 'AlterClientQuotas' | 'OffsetCommit' | 'JoinGroup' | 'LeaveGroup'
 
 export class AdminChurn {
   readonly #endpoint: Endpoint

@@ -140,7 +140,7 @@ export class GroupMember {
    * again without an id and gets a new one.
    */
   async #join(connection: Connection): Promise<Membership> {
-    for (let memberId = this.#membership?.memberId ?? ''; ; ) {
+    for (let memberId = this.#membership?.memberId ?? ''; ;) {
       const { errorCode, ...membership } = await joinGroup(connection, this.group, memberId)
       if (errorCode === unknownMember) {
         memberId = ''

@@ -285,7 +285,7 @@ class CompactedKeys {
   async #compare(connection: Connection): Promise<string[]> {
     const found = new Map<number, number>()
     const { offset: end } = await listOffset(connection, compacted, -1)
-    for (let next = 0; next < end; ) {
+    for (let next = 0; next < end;) {
       const { errorCode, bytes } = await fetch(connection, compacted, next)
       if (errorCode !== 0) return [`Fetch of the compacted topic answered ${errorCode}`]
       const records = readBatches(bytes).filter(({ offset }) => offset >= next)

@@ -96,7 +96,7 @@ async function fillPartitions(connection: Connection, partitions: number, batche
 }
 
 async function readAll(connection: Connection, partition: number, count: number): Promise<string[]> {
-  for (let next = 0; next < count; ) {
+  for (let next = 0; next < count;) {
     const { errorCode, bytes } = await fetch(connection, { topic, partition }, next)
     if (errorCode !== 0) return [`Fetch of ${partition} at ${next} answered ${errorCode}`]
     const records = readBatches(bytes).filter(({ offset }) => offset >= next)

@@ -287,7 +287,7 @@ class Run {
         log.read(offset, bytesMax, log.producers.lastStableOffset(log.committedEnd), needsOne),
     }
     const lines: FetchedRecord[] = []
-    for (let offset = from; ; ) {
+    for (let offset = from; ;) {
       const slice = await readCommitted(partition, offset, 1 + this.random.below(2_000), true)
       if (slice.bytes === 0) break
       for await (const found of readFetched(Buffer.concat(slice.parts), offset, slice.aborted)) {

@@ -39,7 +39,7 @@ export class Follower {
   }
 
   async #run(): Promise<void> {
-    for (let next = 0; !this.#isStopping; ) {
+    for (let next = 0; !this.#isStopping;) {
       const { errorCode, records, highWatermark, logStartOffset } = await fetchOnce(
         this.#client,
         this.#topic,

@@ -205,7 +205,7 @@ export class CertificatesEnvironment {
   /** Lets time pass. Throws as soon as the client refuses a broker that is not excused. */
   async pass(ms: number): Promise<void> {
     await this.#settle()
-    for (const end = this.now + ms; this.now < end; ) {
+    for (const end = this.now + ms; this.now < end;) {
       const isBusy = this.acme.orders.length > this.#orders
       this.#orders = this.acme.orders.length
       this.#stepMs = Math.min(isBusy ? STEP_MS_MIN : 8 * this.#stepMs, this.stepMsMax)

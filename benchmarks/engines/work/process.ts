@@ -108,7 +108,7 @@ function callBytes(): { read: number; written: number; fromDisk: number } {
 
 async function settle(): Promise<void> {
   const deadline = performance.now() + SETTLE_MS_MAX
-  for (let seen = -1; performance.now() < deadline; ) {
+  for (let seen = -1; performance.now() < deadline;) {
     const { written } = callBytes()
     if (written === seen) return
     seen = written

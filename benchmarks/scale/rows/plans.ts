@@ -26,7 +26,7 @@ export const plans: Scenario = async ({ brokers, partitions }) => {
 function measure(what: string, placed: readonly PlacedPartition[], brokers: readonly LayoutBroker[]): Row[] {
   const steps = plan(placed, { brokers, tolerance: 0.1 })
   let [longestMs, totalMs] = [0, 0]
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const before = process.threadCpuUsage()
     isDone = steps.next().done === true
     const { user, system } = process.threadCpuUsage(before)

@@ -113,7 +113,7 @@ function gapOf(plan: RestorePlan, topic: TopicImage, index: number, log: Partiti
 
 /** Yields all records of a log, except those of aborted transactions. */
 async function* recordsOf(log: PartitionLog): AsyncGenerator<FetchedRecord[]> {
-  for (let offset = log.startOffset; offset < log.durableEnd; ) {
+  for (let offset = log.startOffset; offset < log.durableEnd;) {
     const { parts, refs, nextOffset } = await log.read(offset, READ_BYTES, log.durableEnd, true)
     const bytes = Buffer.concat(parts)
     for (const ref of refs) ref.release()

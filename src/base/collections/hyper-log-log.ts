@@ -116,7 +116,7 @@ function tau(share: number): number {
   let root = share
   let factor = 1
   let sum = 1 - share
-  for (let before = -1; sum !== before; ) {
+  for (let before = -1; sum !== before;) {
     before = sum
     root = Math.sqrt(root)
     factor /= 2

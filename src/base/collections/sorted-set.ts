@@ -39,7 +39,7 @@ export class SortedSet {
 
   /** Yields the texts from `start` on. The set may change meanwhile: a text that stays in it comes once. */
   *from(start = ''): Generator<string> {
-    for (let next = start; ; ) {
+    for (let next = start; ;) {
       const texts = this.#runs[this.#findRun(next)]?.filter(text => text >= next)
       if (!texts) return
       yield* texts

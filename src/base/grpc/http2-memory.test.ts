@@ -54,7 +54,7 @@ function serve(method: RpcMethod, handler?: HttpHandler) {
   /** Lets the clients read until a number of calls has ended. Returns the frames. */
   async function readAll(clients: readonly FrameClient[], calls: number, stepMs = 0) {
     const frames: ReceivedFrame[] = []
-    for (let ended = 0; ended < calls; ) {
+    for (let ended = 0; ended < calls;) {
       await clock.advance(stepMs)
       peakBytes = Math.max(peakBytes, used())
       const more = clients.flatMap(client => client.read())

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { type Json, JsonError, JsonNumber, JsonParser, parseLosslessJson, printJson } from './json-parser.ts'
@@ -13,7 +13,7 @@ function plain(json: Json): unknown {
 
 test('reads what JSON.stringify writes', { tags: 'system' }, () => {
   const json = fc
-    .jsonValue({ noUnicodeString: false })
+    .jsonValue({ stringUnit: 'binary' })
     .filter(one => !JSON.stringify(one).includes('__proto__'))
   fc.assert(
     fc.property(json, fc.constantFrom(0, 2), (value, indent) => {

@@ -183,7 +183,7 @@ function maybeGrow(into: SparseBytes, write: Write, random: Random): void {
 /** Splits a write into sectors. The medium writes each sector either completely or not at all. */
 function sectorsOf(write: Write): Write[] {
   const parts: Write[] = []
-  for (let from = 0; from < write.bytes.length; ) {
+  for (let from = 0; from < write.bytes.length;) {
     const toBoundary = SECTOR_BYTES - ((write.position + from) % SECTOR_BYTES)
     const bytes = write.bytes.subarray(from, from + toBoundary)
     parts.push({ ...write, position: write.position + from, bytes })

@@ -27,7 +27,7 @@ export class SparseBytes {
    */
   read(position: number, into: Uint8Array): number {
     const length = Math.max(0, Math.min(into.length, this.#size - position))
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, length - done)
       const page = this.#pages.get((position + done - inPage) / PAGE_BYTES)
@@ -39,7 +39,7 @@ export class SparseBytes {
   }
 
   write(position: number, bytes: Uint8Array): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, bytes.length - done)
       const number = (position + done - inPage) / PAGE_BYTES

@@ -27,7 +27,7 @@ export function readBlocking(descriptor: number, position: number, into: Uint8Ar
 
 /** Writes all bytes synchronously, which blocks the thread. */
 export function writeBlocking(descriptor: number, position: number, bytes: Uint8Array): void {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const length = Math.min(bytes.length - done, CALL_BYTES_MAX)
     done += writeSync(descriptor, bytes, done, length, position + done)
   }

@@ -21,7 +21,7 @@ export interface FileOwner {
  */
 export async function findOwner(path: string): Promise<FileOwner | undefined> {
   const names = path.split('/')
-  for (let [folder, links] = ['/', 0]; names.length > 0 && links <= LINKS_MAX; ) {
+  for (let [folder, links] = ['/', 0]; names.length > 0 && links <= LINKS_MAX;) {
     const next = join(folder, names.shift()!)
     const found = await lstat(next).catch(() => undefined)
     if (!found) break

@@ -43,7 +43,7 @@ export class LogFile {
 
   #writeWhole(text: string): void {
     const bytes = Buffer.from(text)
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       done += fs.writeSync(this.#descriptor, bytes, done)
       this.#isCut = done < bytes.length
     }

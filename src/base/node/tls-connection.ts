@@ -240,7 +240,7 @@ class TlsConnection implements Connection {
   /** Returns the next bytes to send. Adds the callbacks of the parts that end with them to `done`. */
   #takeSlice(done: (() => void)[]): Uint8Array[] {
     const slice: Uint8Array[] = []
-    for (let room = SLICE_BYTES; room > 0; ) {
+    for (let room = SLICE_BYTES; room > 0;) {
       const from = this.#position
       const part = this.#take()
       if (!part) break

@@ -64,7 +64,7 @@ export const PAGE_OBJECTS = 1_000
 
 /** Yields all objects whose names begin with `prefix`, one page at a time. */
 export async function* listPages(store: ObjectStore, prefix: string): AsyncGenerator<ListedObject[]> {
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await store.list(prefix, PAGE_OBJECTS, after)
     if (page.length > 0) yield page
     if (page.length < PAGE_OBJECTS) return

@@ -64,7 +64,7 @@ export class TopicEncoder {
     let parts: Buffer[] = []
     let liveness: string | undefined
     let attempts = 1
-    for (let at = 0; at < topics.length; ) {
+    for (let at = 0; at < topics.length;) {
       const writer = new Writer()
       const slice = this.#writeSlice(writer, topics, at, format, budget)
       parts.push(...budget.charge(writer.finish()))

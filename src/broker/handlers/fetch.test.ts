@@ -202,7 +202,7 @@ test('reads and checks records that are no longer in memory', async () => {
   const big = 'z'.repeat(50_000)
   for (let i = 0; i < 60; i++) await produce(client, 't', [`${i} ${big}`])
   const values: string[] = []
-  for (let offset = 0; offset < 60; ) {
+  for (let offset = 0; offset < 60;) {
     const read = valuesOf((await fetchOnce(client, 't', offset, { maxBytes: 200_000 })).records)
     expect(read.length).toBeGreaterThan(0)
     values.push(...read)

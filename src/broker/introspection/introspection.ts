@@ -37,8 +37,7 @@ export interface Unavailable {
 }
 
 export type BrokerResult<Value> =
-  | { readonly nodeId: number; readonly value: Value; readonly silence?: never }
-  | Unavailable
+  { readonly nodeId: number; readonly value: Value; readonly silence?: never } | Unavailable
 
 interface Question {
   readonly view: ViewName

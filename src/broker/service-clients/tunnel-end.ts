@@ -140,7 +140,7 @@ export class TunnelEnd implements Connection {
     const bytes = Math.min(this.pendingBytes, CHUNK_BYTES)
     if (this.#gathered.length < bytes) this.#gathered = Buffer.allocUnsafe(bytes)
     const chunk = this.#gathered.subarray(0, bytes)
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = this.#unsent.peek()!
       const taken = part.subarray(0, chunk.length - at)
       chunk.set(taken, at)

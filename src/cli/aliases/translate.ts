@@ -72,7 +72,7 @@ async function descend(
 
 /** Returns the place of the first word that does not belong to an option for the connection. */
 function firstAfterOptions(words: readonly string[]): number {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const word = words[at] ?? ''
     if (leadingSwitches.includes(word)) at++
     else if (leadingOptions.includes(word.split('=')[0]!)) at += word.includes('=') ? 1 : 2

@@ -162,7 +162,7 @@ async function allow({ options, change }: ExportCommandRun): Promise<void> {
 
 /** Returns all exports of a kind, and the size of the broker's disks if the user may know it. */
 export async function listExports(api: ApiClient, service: ExportCommandKind['service']) {
-  for (const rows: ExportRow[] = []; ; ) {
+  for (const rows: ExportRow[] = []; ;) {
     const after = rows.at(-1)?.name ?? ''
     const page = await api.read(ExportPage, 'GET', `/${service}?after=${after}`)
     // A server that repeats a page would keep the list going forever.

@@ -108,7 +108,7 @@ export class RestClient {
     })
     const common = { method, headers, body: Buffer.from(request ? JSON.stringify(request) : '') }
     let { relocate } = this.#options
-    for (let urls = this.#urls; ; ) {
+    for (let urls = this.#urls; ;) {
       const url = urls[0]!
       try {
         const fullPath = url.pathname.replace(/\/$/, '') + path

@@ -62,7 +62,7 @@ async function* batchesInFile(file: File): AsyncGenerator<{ buffer: Buffer; at: 
   const size = await file.size()
   let windowBytes = WINDOW_BYTES
   let nextOffset = Number.parseInt(basename(file.path), 10)
-  for (let position = 0; position < size; ) {
+  for (let position = 0; position < size;) {
     const window = Buffer.allocUnsafeSlow(Math.min(windowBytes, size - position))
     const length = await file.read(position, window)
     const isLast = position + length >= size

@@ -25,7 +25,7 @@ const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u
 export function goQuote(value: string | Uint8Array): string {
   const bytes = Buffer.from(value)
   let text = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const character = characterAt(bytes, at)
     text += character === undefined ? `\\x${hex(bytes[at]!, 2)}` : escaped(character)
     at += character === undefined ? 1 : Buffer.byteLength(character)

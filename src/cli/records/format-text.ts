@@ -9,8 +9,7 @@ import { UsageError } from '../failure.ts'
 
 /** A part of a format: literal text, or a verb such as `%v{hex}`. The modifier is the text in the braces. */
 export type FormatPart =
-  | { readonly text: Buffer }
-  | { readonly verb: string; readonly modifier: string | undefined }
+  { readonly text: Buffer } | { readonly verb: string; readonly modifier: string | undefined }
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', 0: '\0', '\\': '\\' }
 
@@ -22,7 +21,7 @@ export function parseFormat(format: string): FormatPart[] {
     if (text.length > 0) parts.push({ text: Buffer.concat(text) })
     text = []
   }
-  for (let at = 0; at < format.length; ) {
+  for (let at = 0; at < format.length;) {
     const char = format[at]!
     if (char === '\\') {
       const { bytes, next } = readEscape(format, at)

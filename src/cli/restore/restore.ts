@@ -357,7 +357,7 @@ async function awaitLeaders(
 ): Promise<void> {
   for (const { name, ends } of topics) {
     const wanted = Array.from(ends, ([partition, endOffset]) => ({ partition, endOffset }))
-    for (const deadline = client.clock.mono() + TAKE_OVER_MS; !(await hasReached(client, name, wanted)); ) {
+    for (const deadline = client.clock.mono() + TAKE_OVER_MS; !(await hasReached(client, name, wanted));) {
       if (client.clock.mono() > deadline)
         throw new InputError(
           `the brokers have not taken over the copy of ${name} in ${target.url}; see their logs and health, and run this command again`,

@@ -86,7 +86,7 @@ export class RegistryClient extends RegistryApi {
   /** Returns the versions that `/schemas` lists for a query, from all its pages. */
   async list(query: Readonly<Record<string, string>>): Promise<RegistryVersion[]> {
     const found = new Map<string, RegistryVersion>()
-    for (let offset = 0, known = -1; found.size > known; ) {
+    for (let offset = 0, known = -1; found.size > known;) {
       known = found.size
       const page = new URLSearchParams({
         subjectPrefix: ':*:',

@@ -43,7 +43,7 @@ async function awaitLateLeaders(
 ): Promise<PartitionOutcome[]> {
   const isLate = ({ error }: PartitionOutcome) => error?.error === 'REQUEST_TIMED_OUT'
   const late = new Map(results.filter(isLate).map(one => [topicPartitionKey(one), one.topic]))
-  for (const pauses = client.pauses(); late.size > 0 && (await pauses.next()); )
+  for (const pauses = client.pauses(); late.size > 0 && (await pauses.next());)
     for (const { name: topic, partitions } of await client.refresh([...new Set(late.values())]))
       for (const { partition, leader } of partitions)
         if (leader >= 0) late.delete(topicPartitionKey({ topic, partition }))

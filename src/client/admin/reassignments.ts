@@ -75,7 +75,7 @@ export async function readPlacements(
 ): Promise<(TopicPartition & { readonly replicas: readonly number[] })[]> {
   const partitions = partitionsOf(topics)
   const places = new Map<string, readonly number[]>()
-  for (let unsettled = partitions; unsettled.length > 0; ) {
+  for (let unsettled = partitions; unsettled.length > 0;) {
     const moving = new Map(
       (await listReassignments(client)).map(one => [topicPartitionKey(one), targetOf(one)]),
     )

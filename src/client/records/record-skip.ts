@@ -57,7 +57,7 @@ export async function skipRecords(
 async function skipIn(file: File, buffer: Buffer, job: SkipJob, codec: RecordCodec) {
   const { start, end } = job.extent
   let skipped: SkippedRecords | undefined
-  for (let [passed, from] = [0, job.from]; passed < Math.min(job.bytesMax, end - start) && from < job.to; ) {
+  for (let [passed, from] = [0, job.from]; passed < Math.min(job.bytesMax, end - start) && from < job.to;) {
     const room = buffer.subarray(0, Math.min(READ_BYTES, end - start - passed))
     const bytes = room.subarray(0, await file.read(start + passed, room))
     const positions = [...batchPositions(bytes)]

@@ -71,8 +71,7 @@ export function decodedBytesOf(record: BatchRecord): number {
 
 /** A record, or a range of offsets without one: a gap, unless it has a reason to be `unreadable`. */
 export type Acquired =
-  | AcquiredRecord
-  | { readonly first: number; readonly last: number; readonly unreadable?: string }
+  AcquiredRecord | { readonly first: number; readonly last: number; readonly unreadable?: string }
 
 /** A batch, and how far it was read. */
 interface Place {
@@ -114,7 +113,7 @@ export class AcquiredReader {
     const positions = [...batchPositions(bytes)]
     let index = 0
     for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
-      for (let first = firstOffset; first <= lastOffset; ) {
+      for (let first = firstOffset; first <= lastOffset;) {
         while (index < positions.length && lastOffsetOf(bytes, positions[index]!) < first) index++
         const at = positions[index]
         if (at === undefined) {

@@ -53,14 +53,7 @@ export interface PartitionMove {
  * - `retreat`: an earlier move is given up; see `fallbackReplicasOf`.
  */
 export type MoveReason =
-  | 'drained'
-  | 'away'
-  | 'factor'
-  | 'spread'
-  | 'disk'
-  | 'replicas'
-  | 'leaders'
-  | 'retreat'
+  'drained' | 'away' | 'factor' | 'spread' | 'disk' | 'replicas' | 'leaders' | 'retreat'
 
 export interface PlannedMove extends PartitionMove {
   readonly reason: MoveReason

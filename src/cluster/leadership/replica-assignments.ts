@@ -248,7 +248,7 @@ export class ReplicaAssignments {
       return { changes: [], result: metadata.hasLostReplicas || metadata.hasLostDirectories }
     })
     const topics = isDue ? [...metadata.topics] : []
-    for (let at = 0; at < topics.length; ) {
+    for (let at = 0; at < topics.length;) {
       if (at > 0) await nextTurn(clock)
       const topicIds: string[] = []
       for (let count = 0; count < PARTITIONS_PER_TURN && at < topics.length; at++) {

@@ -41,7 +41,7 @@ export class Fragmenter {
     this.leftBytes -= bytes
     if (bytes === size) return this.#parts
     const slices: Buffer[] = []
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const part = this.#parts[this.#index]!
       const slice = part.subarray(this.#position, this.#position + left)
       slices.push(slice)

@@ -197,7 +197,7 @@ export function encodeGroups(messages: readonly OutgoingRaftMessage[]): Buffer[]
 /** Returns the messages of a frame that `encodeGroups` has encoded. */
 export function decodeGroups({ reader, records }: PeerFrame): IncomingRaftMessage[] {
   const messages: IncomingRaftMessage[] = []
-  for (let at = 0; reader.remaining > 0; ) {
+  for (let at = 0; reader.remaining > 0;) {
     if (reader.remaining < GROUP_BYTES) reader.fail('group', 'the frame ends in its key', 0)
     const key = internedKey(reader.buffer, reader.position, GROUP_BYTES)
     reader.position += GROUP_BYTES

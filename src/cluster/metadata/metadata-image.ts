@@ -246,7 +246,7 @@ export class MetadataImage {
 
   /** Returns the sorted names of the topics from `first` on. The metadata may change between two of them. */
   *topicNamesFrom(first: string): Generator<string> {
-    for (let name = this.#names[this.#rankOf(first)]; name !== undefined; ) {
+    for (let name = this.#names[this.#rankOf(first)]; name !== undefined;) {
       yield name
       const rank = this.#rankOf(name)
       name = this.#names[this.#names[rank] === name ? rank + 1 : rank]

@@ -253,7 +253,7 @@ export async function readChanges(
   visit: (...batch: Parameters<ApplyMetadata>) => void,
 ): Promise<void> {
   if (log.damage) throw log.damage
-  for (let offset = log.startOffset; offset < log.durableEnd; ) {
+  for (let offset = log.startOffset; offset < log.durableEnd;) {
     const { parts, refs, nextOffset } = await log.read(offset, READ_BYTES, log.durableEnd, true)
     for (const part of parts)
       for (let at = 0; at < part.length; at += batchBytesOf(part, at))

@@ -111,7 +111,7 @@ export class GapRecorder {
 async function measureGap(partition: Partition, origin: number): Promise<OffsetGap | undefined> {
   const { log } = partition
   let [start, end] = [origin, origin]
-  for (let next: number | undefined = origin; next !== undefined; ) {
+  for (let next: number | undefined = origin; next !== undefined;) {
     end = next
     next = endOfControlBatch(await log.read(end, 1, log.committedEnd, true))
   }

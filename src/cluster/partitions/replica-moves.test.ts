@@ -46,7 +46,7 @@ async function appendMany(partition: Partition, from: number, to: number): Promi
 
 async function readAll(partition: Partition): Promise<string[]> {
   const values: string[] = []
-  for (let offset = partition.logStartOffset; offset < partition.highWatermark; ) {
+  for (let offset = partition.logStartOffset; offset < partition.highWatermark;) {
     const slice = await partition.read(offset, 1_000, 0, true)
     for (const part of slice.parts) {
       for (const at of batchPositions(part)) {

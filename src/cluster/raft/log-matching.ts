@@ -94,7 +94,7 @@ function firstDifference(
 ): number | null {
   let a = 0
   let b = 0
-  for (let offset = from; offset < to; ) {
+  for (let offset = from; offset < to;) {
     while (a + 1 < ours.length && ours[a + 1]!.offset <= offset) a++
     while (b + 1 < theirs.length && theirs[b + 1]!.offset <= offset) b++
     if (ours[a]!.term !== theirs[b]!.term) return offset

@@ -230,7 +230,7 @@ export class LostReplicas implements ReplicaFilter {
     this.#isCleaning = true
     const { directories, clock } = this.#options
     const mayGo = (topicId: Buffer, index: number) => this.#isWhole(topicId.toString('base64url'), index)
-    for (let isLeft = true; isLeft; ) {
+    for (let isLeft = true; isLeft;) {
       await pause(clock, RETRY_MS, 'broken-folders')
       if (this.#isClosed) return
       const left = directories.map(one => one.removeBroken(mayGo).catch(() => !one.isOffline))

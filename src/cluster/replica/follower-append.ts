@@ -60,7 +60,7 @@ export function appendReceived(
   from: number,
   ref: BufferRef | null,
 ): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + batchBytesOf(bytes, at)
     const baseOffset = baseOffsetOf(bytes, at)
     if (baseOffset >= from) {

@@ -11,7 +11,7 @@ test('a follower stays in sync when producers begin to write after a long pause'
     const { clock } = cluster.client
     const missing: number[] = []
     const write = async (ms: number) => {
-      for (const end = clock.mono() + ms; clock.mono() < end; ) {
+      for (const end = clock.mono() + ms; clock.mono() < end;) {
         const records = buildBatch([{ value: 'x', timestamp: clock.wall() }])
         void (await leader.append(records, null)).done
         if (leader.replica.inSync.length < 3) missing.push(clock.mono())

@@ -14,13 +14,7 @@
  * `archiving` one needs a dead letter.
  */
 export type OffsetState =
-  | 'available'
-  | 'acquired'
-  | 'released'
-  | 'waiting'
-  | 'rejected'
-  | 'archiving'
-  | 'finished'
+  'available' | 'acquired' | 'released' | 'waiting' | 'rejected' | 'archiving' | 'finished'
 
 export interface InFlightState {
   readonly state: OffsetState

@@ -73,7 +73,7 @@ class Model {
       hasDeadLetters: random.below(2),
     }
     for (const [name, value] of Object.entries(settings)) this.#script.run(`set ${name}=${value}`)
-    for (let first = 0; first < 80; ) {
+    for (let first = 0; first < 80;) {
       const batch = { first, last: first + random.below(6), isVoid: random.below(8) === 0 }
       this.#script.log.push(batch)
       for (let offset = first; offset <= batch.last && !batch.isVoid; offset++)

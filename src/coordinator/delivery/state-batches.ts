@@ -43,7 +43,7 @@ export function mergeStateBatches(batches: readonly StateBatch[], startOffset: n
   const merged: StateBatch[] = []
   const open = new Heap<StateBatch>(winnerFirst)
   let next = 0
-  for (let offset = startOffset; next < coming.length || open.size > 0; ) {
+  for (let offset = startOffset; next < coming.length || open.size > 0;) {
     if (open.size === 0) offset = Math.max(offset, coming[next]!.firstOffset)
     while (next < coming.length && coming[next]!.firstOffset <= offset) open.push(coming[next++]!)
     while (open.first && open.first.lastOffset < offset) open.pop()

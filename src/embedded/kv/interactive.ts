@@ -82,7 +82,7 @@ export class LiveKvTransaction<Text> implements KvInteractiveTransaction<Text> {
     requireOptions(options, ['prefix'], 'transaction.list')
     const { decode } = this.#parts
     const found: { key: Text; value: Text }[] = []
-    for (let range = requestRangeOf({ prefix: options.prefix ?? '' }); ; ) {
+    for (let range = requestRangeOf({ prefix: options.prefix ?? '' }); ;) {
       const { items, more, rest } = await this.#read(transaction => transaction.list(range, PAGE_KEYS))
       for (const { key, value } of items) found.push({ key: decode(key), value: decode(value) })
       if (!more) return found

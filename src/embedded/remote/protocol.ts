@@ -23,15 +23,7 @@ import type { Waits } from '../waits.ts'
 import type { EncodedError } from './values.ts'
 
 export type RemoteObjectType =
-  | 'broker'
-  | 'cluster'
-  | 'faults'
-  | 'fault'
-  | 'kv'
-  | 'regions'
-  | 'lease'
-  | 'watch'
-  | 'transaction'
+  'broker' | 'cluster' | 'faults' | 'fault' | 'kv' | 'regions' | 'lease' | 'watch' | 'transaction'
 
 /**
  * - `constant`: comes with the object.
@@ -159,8 +151,6 @@ export interface RemoteReference {
 }
 
 export type ControlOutcome =
-  | { readonly value: unknown }
-  | { readonly object: RemoteReference }
-  | { readonly error: EncodedError }
+  { readonly value: unknown } | { readonly object: RemoteReference } | { readonly error: EncodedError }
 
 export type ControlResponse = { readonly id: number } & ControlOutcome

@@ -29,8 +29,7 @@ interface Roots {
 
 /** The work of a thread. `options` are encoded. */
 export type ThreadJob =
-  | { readonly start: keyof Roots; readonly options: unknown }
-  | { readonly connect: ControlAddress }
+  { readonly start: keyof Roots; readonly options: unknown } | { readonly connect: ControlAddress }
 
 export class RemoteBrokers {
   readonly #world: ThreadWorld

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { KvAuthState } from '../../security/kv-auth-state.ts'

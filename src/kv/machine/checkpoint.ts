@@ -71,7 +71,7 @@ export class LogCheckpointWriter {
 
   async #readPart(): Promise<EngineEntry[]> {
     const part: EngineEntry[] = []
-    for (let bytes = 0; bytes < PART_BYTES; ) {
+    for (let bytes = 0; bytes < PART_BYTES;) {
       if (this.#rest.length === 0) this.#rest = [...(await this.#scan.take(CHUNK))]
       const entry = this.#rest.shift()
       if (!entry) break

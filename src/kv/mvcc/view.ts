@@ -151,7 +151,7 @@ export function decodeVersion(key: Buffer, stored: Buffer): KeyVersion {
     owner: '',
     stored,
   }
-  for (const reader = new ProtobufReader(stored); !reader.isAtEnd; ) {
+  for (const reader = new ProtobufReader(stored); !reader.isAtEnd;) {
     const number = reader.tag() >>> 3
     if (number === StoredVersion.createRevision.number) version.createRevision = reader.integer()
     else if (number === StoredVersion.modRevision.number) version.modRevision = reader.integer()
@@ -323,7 +323,7 @@ export async function* chunksOf(
 ): AsyncIterable<readonly EngineEntry[]> {
   const scan = engine.scan(range, options)
   try {
-    for (let count = Math.min(expected, CHUNK); ; ) {
+    for (let count = Math.min(expected, CHUNK); ;) {
       const entries = await scan.take(count)
       if (entries.length === 0) return
       let bytes = 0

@@ -174,7 +174,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
   }
 
   async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {
-    for (const end = this.#clock.mono() + timeoutMs; !isMet() && this.#clock.mono() < end; ) {
+    for (const end = this.#clock.mono() + timeoutMs; !isMet() && this.#clock.mono() < end;) {
       if (this.#signal.aborted) throw new KvError('STOPPED')
       await pause(this.#clock, POLL_MS, 'kv-placement')
     }

@@ -33,7 +33,7 @@ export async function checkRegions(
     if (owned) summaries.push({ id, keys, revision })
   }
   add(ROOT_REGION, ofRoot)
-  for (let id = ROOT_REGION; others; ) {
+  for (let id = ROOT_REGION; others;) {
     const [entry] = await firstEntries(others, { from: regionPrefixOf(id + 1), to: Buffer.of(0xff) }, 1, true)
     if (!entry) break
     id = entry.key.readUInt32BE(0)

@@ -122,7 +122,7 @@ export class RoutedView implements MvccView {
     from: ChangeRevision,
     hasPrevious: boolean,
   ): AsyncIterable<readonly OrderedEvent[]> {
-    for (let next: ChangeRevision | undefined = from; next; ) {
+    for (let next: ChangeRevision | undefined = from; next;) {
       const place: ChangeRevision = next
       const { events, last } = await this.#router.repeat(() => this.#mergeChanges(span, place, hasPrevious))
       if (events.length > 0) yield events
@@ -209,7 +209,7 @@ export class RoutedView implements MvccView {
         return [piece, piece && (await this.#read(piece, read())), pieces.length <= 1] as const
       })
     let unfinished: RegionPiece | undefined
-    for (let rest: KvSpan | undefined = span; rest; ) {
+    for (let rest: KvSpan | undefined = span; rest;) {
       const wanted: KvSpan = rest
       const next = () => firstPageOf(wanted)
       const [piece, page, isLast] = await (unfinished ? router.continueScan(unfinished.region, next) : next())

@@ -100,7 +100,7 @@ export class KvLocks {
   ): Promise<number | undefined> {
     try {
       return await this.#places.use(name, async read => {
-        for (let since = place.revision; ; ) {
+        for (let since = place.revision; ;) {
           const list = await read(since)
           signal.throwIfAborted()
           if (!list.has(place)) return undefined

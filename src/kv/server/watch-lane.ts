@@ -119,7 +119,7 @@ export class WatchLane implements ChangeSource {
   /** Yields changes like `RoutedView`, but waits for regions that are down. */
   async *#changes(from: ChangeRevision, revision: number): AsyncIterable<readonly OrderedEvent[]> {
     const view = new RoutedView(this.#router, { revision, caller: this })
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       try {
         for await (const events of view.changes(this.#span, next, true)) {
           yield events

@@ -245,7 +245,7 @@ function blockBytesOf(blockSize: number): number {
 function walkBlock(frame: Buffer, start: number, end: number) {
   let total = 0
   let lastMatchAt = -1
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const token = frame[at++]!
     let literals = token >>> 4
     for (let goesOn = literals === 15; goesOn && at < end; goesOn = frame[at++] === 255)

@@ -81,7 +81,7 @@ export function decompressSnappy(bytes: Buffer, outputBytesMax: number): Buffer 
   if (onlyBlock) return library().uncompressSync(onlyBlock)
   const output = Buffer.allocUnsafeSlow(outputBytes)
   let at = 0
-  for (const blocks = new Blocks(bytes); blocks.next(); )
+  for (const blocks = new Blocks(bytes); blocks.next();)
     at += library().uncompressSync(blocks.current).copy(output, at)
   return output
 }
@@ -91,7 +91,7 @@ export async function decompressSnappyAsync(bytes: Buffer, outputBytesMax: numbe
   if (onlyBlock) return library().uncompress(onlyBlock)
   const output = Buffer.allocUnsafeSlow(outputBytes)
   let at = 0
-  for (const blocks = new Blocks(bytes); blocks.next(); ) {
+  for (const blocks = new Blocks(bytes); blocks.next();) {
     const block = blocks.current
     const isAsync = block.length >= ASYNC_BYTES_MIN || blocks.count % SMALL_BLOCKS_MAX === 1
     const part = isAsync ? await library().uncompress(block) : library().uncompressSync(block)

@@ -136,13 +136,13 @@ test('a zstd match beyond its window repeats its own content, and no other memor
   expect(frame[5]).toBe(0)
 })
 
+// Node 26.15 refuses the next frames itself. Earlier versions decode them, so the tests supply that output.
 test.each([
-  ['a compressed block of no bytes', '0058 080000 61 050000'],
-  ['less content than it declares', `8058 01000400 ${'020010 61'.repeat(2)} 140000 0000 010000`],
-])('a zstd frame with %s, which only a stream reads, is not accepted from a producer', (_, rest) => {
+  ['a compressed block of no bytes', '0058 080000 61 050000', 1],
+  ['less content than it declares', `8058 01000400 ${'020010 61'.repeat(2)} 140000 0000 010000`, 256 << 10],
+])('a zstd frame with %s is not accepted from a producer, even if Node reads it', (_, rest, size) => {
   const frame = hex(`28b52ffd ${rest}`)
-  const output = decompress(zstd, frame)
-  expect(() => requirePortable(zstd, frame, output)).toThrow('zstd: ')
+  expect(() => requirePortable(zstd, frame, Buffer.alloc(size, 'a'))).toThrow('zstd: ')
 })
 
 test('a second zstd frame is accepted from a producer only if this version of Node has read it', () => {
@@ -158,7 +158,7 @@ test.each([
   ['more', `8058 01000200 ${'020010 61'.repeat(2)} 010000`],
 ])('a zstd frame with %s content than it declares cannot hide behind another frame', (_, rest) => {
   const frames = hex(`28b52ffd 0058 090000 61 28b52ffd ${rest}`)
-  const output = decompress(zstd, frames)
+  const output = Buffer.alloc(1 + (256 << 10), 'a')
   expect(() => requirePortable(zstd, frames, output)).toThrow('empty block')
 })
 

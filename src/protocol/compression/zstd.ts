@@ -132,7 +132,7 @@ export function* checkZstdBlocks(bytes: Buffer): Generator<void> {
   forEachFrame(bytes, frame => firstBlocks.push(frame.blocksAt))
   let stepBytes = 0
   for (let at of firstBlocks) {
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const block = readBlockHeader(bytes, at)
       isLast = block.isLast
       at = block.end

@@ -29,8 +29,7 @@ import {
  * Some fields of a message, or the name of one field with a streamed message as its value or next element.
  */
 export type MessagePart<F extends ProtobufFields> =
-  | EncodableMessage<F>
-  | readonly [name: keyof F & string, value: AnyStreamed]
+  EncodableMessage<F> | readonly [name: keyof F & string, value: AnyStreamed]
 
 interface AnyStreamed {
   readonly parts: () => AsyncIterable<object>

@@ -15,17 +15,7 @@ import { isModernKeyword, type Keywords, type Subschema } from './subschemas.ts'
 type Combinator = 'allOf' | 'anyOf' | 'oneOf'
 type Container = 'string' | 'number' | 'array' | 'object'
 type Kind =
-  | Combinator
-  | Container
-  | 'any'
-  | 'none'
-  | 'null'
-  | 'boolean'
-  | 'enum'
-  | 'const'
-  | 'not'
-  | 'if'
-  | '$ref'
+  Combinator | Container | 'any' | 'none' | 'null' | 'boolean' | 'enum' | 'const' | 'not' | 'if' | '$ref'
 
 export interface SchemaShape {
   readonly kind: Kind

@@ -117,7 +117,7 @@ function metaToText(bytes: Buffer): string {
 /** Returns the values of each field of a message that has only strings and messages. */
 function readParts(bytes: Buffer, names: string[]): Buffer[][] {
   const parts = names.map((): Buffer[] => [])
-  for (const reader = new ProtobufReader(bytes); !reader.isAtEnd; ) {
+  for (const reader = new ProtobufReader(bytes); !reader.isAtEnd;) {
     const tag = reader.tag()
     if ((tag & 7) !== WireType.LengthDelimited) reader.skip(tag)
     else {

@@ -129,7 +129,7 @@ export class PayloadChecker {
   /** Reads an `Any` again, and checks its value against the type that it names. */
   #any(start: number, end: number, depth: number): void {
     let [url, valueStart, valueEnd] = ['', end, end]
-    for (this.#position = start; this.#position < end; ) {
+    for (this.#position = start; this.#position < end;) {
       const tag = this.#varint(end)
       if (tag !== 0x0a && tag !== 0x12) this.#value(undefined, tag & 7, tag >>> 3, end, depth)
       else {

@@ -83,7 +83,7 @@ function readEntries(store: Buffer, password: string | null): Entry[] {
     take(8) // the creation time
     const encryptedKey = kind === Kind.KEY ? take(takeNumber()) : undefined
     const chain: Buffer[] = []
-    for (const length = encryptedKey ? takeNumber() : 1; chain.length < length; ) {
+    for (const length = encryptedKey ? takeNumber() : 1; chain.length < length;) {
       if (version === 2) takeText() // the type, which is X.509
       chain.push(take(takeNumber()))
     }

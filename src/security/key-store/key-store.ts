@@ -134,7 +134,7 @@ function chainOf(
   certificates: readonly Crypto.X509Certificate[],
 ): Crypto.X509Certificate[] {
   const chain = [own]
-  for (let last = own; ; ) {
+  for (let last = own; ;) {
     const next = certificates.find(one => !chain.includes(one) && last.checkIssued(one))
     if (!next) return chain
     chain.push(next)

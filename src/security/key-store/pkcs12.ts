@@ -151,7 +151,7 @@ function deriverOf(hash: string, password: string, salt: Buffer, iterations: num
   return (purpose: number, bytes: number): Buffer => {
     const input = Buffer.concat([repeated(salt, blockBytes), repeated(text, blockBytes)])
     const found: Buffer[] = []
-    for (let length = 0; length < bytes; ) {
+    for (let length = 0; length < bytes;) {
       let block = createHash(hash).update(Buffer.alloc(blockBytes, purpose)).update(input).digest()
       for (let i = 1; i < iterations; i++) block = createHash(hash).update(block).digest()
       found.push(block)

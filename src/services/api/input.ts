@@ -32,7 +32,7 @@ export async function readJsonBody(
 async function requireFewValues(json: Buffer, budget: SchedulingGroup): Promise<void> {
   let values = 0
   let isInString = false
-  for (let at = 0; at < json.length; ) {
+  for (let at = 0; at < json.length;) {
     for (const end = Math.min(json.length, at + SLICE_BYTES); at < end; at++) {
       const byte = json[at]
       if (byte === QUOTE) isInString = !isInString

@@ -17,10 +17,7 @@ import type { ApiFailure } from './failure.ts'
  * - a function: a login, and all the rights that it returns.
  */
 export type RouteRight<Input, Body = unknown> =
-  | 'public'
-  | 'delegated'
-  | 'filtered'
-  | { of(input: Input, body: Body): readonly RequiredRight[] }['of']
+  'public' | 'delegated' | 'filtered' | { of(input: Input, body: Body): readonly RequiredRight[] }['of']
 
 /** A request that has passed its checks. Each API may add what its handlers need. */
 export interface ApiCall {

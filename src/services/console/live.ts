@@ -110,7 +110,7 @@ async function* merge<Value>(sources: readonly AsyncGenerator<Value>[]): AsyncGe
   }
   try {
     sources.forEach(ask)
-    for (let open = sources.length; open > 0; ) {
+    for (let open = sources.length; open > 0;) {
       if (settled.length === 0) await new Promise<void>(resolve => (wake = resolve))
       const { source, next } = settled.shift()!
       const { done, value } = await next

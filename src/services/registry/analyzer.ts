@@ -206,7 +206,7 @@ export class ThreadedAnalyzer {
     const problem = 'the schema cannot be compared with an earlier version'
     const olders: KeyedSource[] = []
     let bytes = 0
-    for (let index = 0; ; ) {
+    for (let index = 0; ;) {
       while (bytes < TASK_BYTES) {
         const next = rest.next()
         if (next.done) break

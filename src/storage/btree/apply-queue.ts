@@ -222,7 +222,7 @@ export class ApplyQueue {
     this.#isMidBatch = true
     let miss = firstMiss
     try {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         if (miss)
           await pool.load([{ ...miss }, ...change.pagesToPrefetch(this.#tree, pool.prefetchMax)], pinned)
         else await this.#pause()

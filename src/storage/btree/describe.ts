@@ -14,7 +14,7 @@ export function* describeTree(bytes: Buffer, path: string): Iterable<DumpLine> {
   const { pageBytes, root, sequence, checkpoint, pageCount } = decodeMeta(bytes, path)
   const text = `tree: ${pageCount} pages of ${pageBytes} bytes, root ${root}, sequence ${sequence}, checkpoint ${checkpoint}`
   yield dumpLine('tree', { pageCount, pageBytes, root, sequence, checkpoint }, text)
-  for (let number = META_PAGES; number < pageCount; ) {
+  for (let number = META_PAGES; number < pageCount;) {
     const page = new BtreePage(bytes.subarray(number * pageBytes, (number + 1) * pageBytes))
     if (page.pageBytes >= BTREE_HEADER_BYTES && page.type === PageType.OVERFLOW && page.number === number) {
       const length = page.bytes.readUInt32BE(OVERFLOW_LENGTH_AT)

@@ -68,7 +68,7 @@ export class TreePath {
     }
     if (depth < 0) return undefined
     const pages = [this.pages[depth]!]
-    for (let index = this.indexes[depth]! + by; !pages.at(-1)!.isLeaf; ) {
+    for (let index = this.indexes[depth]! + by; !pages.at(-1)!.isLeaf;) {
       const page = this.#pool.page(pages.at(-1)!.child(index))
       pages.push(page)
       index = by === 1 ? 0 : page.count - 1

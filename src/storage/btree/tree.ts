@@ -92,7 +92,7 @@ export class Btree {
    */
   findMissingPage(key: Buffer, start: number, end: number): number | undefined {
     try {
-      for (let number = this.root; ; ) {
+      for (let number = this.root; ;) {
         const page = this.pool.find(number)
         if (!page) return number
         if (page.isLeaf) return undefined

@@ -114,7 +114,7 @@ export class WriteBack {
 /** Divides `numbers` into runs of consecutive numbers. Returns the range of indexes of each run. */
 function adjacent(numbers: readonly number[]): { start: number; end: number }[] {
   const ranges: { start: number; end: number }[] = []
-  for (let start = 0; start < numbers.length; ) {
+  for (let start = 0; start < numbers.length;) {
     let end = start + 1
     while (end < numbers.length && numbers[end] === numbers[end - 1]! + 1) end++
     ranges.push({ start, end })

@@ -317,7 +317,7 @@ class Survey {
     const bytes = await this.#bytesOf(base)
     const rest = await bytes.read(position, this.#sizes.get(base)! - position)
     const next = findLaterBatch(rest, offset)
-    for (let at = next; at !== undefined; ) {
+    for (let at = next; at !== undefined;) {
       const endOffset = lastOffsetOf(rest, at) + 1
       this.#log.originalEnd = Math.max(this.#log.originalEnd, endOffset)
       const from = at + batchBytesOf(rest, at) - 1 // −1 because `findLaterBatch` skips the first byte

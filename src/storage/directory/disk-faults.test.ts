@@ -295,7 +295,7 @@ describe('a full disk', () => {
     const one = await openOneLog({}, options)
     const kept: string[] = []
     await fillUp(one)
-    for (let isFull = false; !isFull; ) {
+    for (let isFull = false; !isFull;) {
       const key = `k${kept.length}`
       await put(one, key, 2_000).then(
         () => kept.push(key),

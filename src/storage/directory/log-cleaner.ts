@@ -175,7 +175,7 @@ export class LogCleaner {
     const work = new SchedulingGroup(clock, 'background')
     return this.#rounds.run(async () => {
       // The last round finds no new keys. With `delete.retention.ms` of 0, it still removes tombstones.
-      for (let before = -1; log.cleanedTo > before && log.segments.length > 1; ) {
+      for (let before = -1; log.cleanedTo > before && log.segments.length > 1;) {
         before = log.cleanedTo
         log.requireUsable()
         if (log.isPinned) throw new Error(`${log.folder} cannot be compacted while it is being copied`)

@@ -132,7 +132,7 @@ export class ReplicaCopy {
       mode: 'read',
     })
     try {
-      for (let at = from; at < end; ) {
+      for (let at = from; at < end;) {
         this.#requireWanted()
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, end - at))
         const bytes = await source.read(at, chunk)

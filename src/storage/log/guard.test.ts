@@ -16,7 +16,7 @@ function guardOf(segment: Buffer): SegmentGuard {
 
 test('finds no damage in the bytes that it was built from, whatever pieces they are read in', () => {
   const builder = new GuardBuilder(500)
-  for (let at = 0; at < SEGMENT.length; ) {
+  for (let at = 0; at < SEGMENT.length;) {
     const end = Math.min(SEGMENT.length, at + 1 + random.below(40_000))
     builder.add(SEGMENT.subarray(at, end))
     at = end

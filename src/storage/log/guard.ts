@@ -40,7 +40,7 @@ export class GuardBuilder {
   }
 
   add(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const left = GUARD_BLOCK_BYTES - (this.#segmentBytes % GUARD_BLOCK_BYTES)
       const end = Math.min(bytes.length, at + left)
       this.#openSum = crc32c(bytes, at, end, this.#openSum)

@@ -94,7 +94,7 @@ describe.each(MEMORY_AND_FILE)('a log that is read from %s', (_where, options) =
   test('continues at the offset where a reader stopped', async () => {
     const one = await openLog()
     const seen: string[] = []
-    for (let offset = 0; offset < one.log.committedEnd; ) {
+    for (let offset = 0; offset < one.log.committedEnd;) {
       const slice = await read(one, offset, 200)
       seen.push(...spans(slice))
       offset = slice.nextOffset

@@ -150,7 +150,7 @@ export async function scanLargest(
  * because the memory is then released.
  */
 async function* partsOf(log: RecordSource, from: number, limit: number): AsyncGenerator<readonly Buffer[]> {
-  for (let offset = from; offset < limit; ) {
+  for (let offset = from; offset < limit;) {
     const slice = await log.read(offset, CHUNK_BYTES, limit, true)
     try {
       yield slice.parts

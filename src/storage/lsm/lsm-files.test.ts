@@ -56,7 +56,7 @@ async function fill(engine: KeyValueEngine, value: string, keys = KEYS): Promise
 }
 
 async function settle(engine: KeyValueEngine): Promise<void> {
-  for (let before = -1; before !== engine.stats().diskWrittenBytes; ) {
+  for (let before = -1; before !== engine.stats().diskWrittenBytes;) {
     before = engine.stats().diskWrittenBytes
     await new ManualClock().settle()
     await new Promise(resolve => setTimeout(resolve, 5))

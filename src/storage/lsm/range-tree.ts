@@ -78,7 +78,7 @@ export class RangeTree implements DeletedRanges {
   /** Needs no `sequenceMax`, because a reader sees all deletes of the tree that it has. */
   cover(key: Buffer): number {
     let sequence = 0
-    for (let node = this.#root; node; ) {
+    for (let node = this.#root; node;) {
       const { bound } = node
       if (compareRanges(bound.bytes, bound.start, bound.end, key, 0, key.length) > 0) node = node.left
       else {
@@ -103,7 +103,7 @@ export class RangeTree implements DeletedRanges {
   /** Iterates in order over the fragments whose delete is newer than `sequence`. */
   *fragmentsAfter(sequence: number): TombstoneFragments {
     const path: Node[] = []
-    for (let node = this.#root; ; ) {
+    for (let node = this.#root; ;) {
       for (; node && node.newest > sequence; node = node.left) path.push(node)
       if (path.length === 0) return
       const { bound, right } = path.pop()!

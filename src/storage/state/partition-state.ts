@@ -181,7 +181,7 @@ export class PartitionState {
     this.#requireOpen()
     const scan = source.scan(range, { limit })
     try {
-      for (let total = 0; ; ) {
+      for (let total = 0; ;) {
         const visited = scan.visit(VISIT_ENTRIES, visit)
         const count = isPromise(visited) ? await visited : visited
         this.#requireOpen()

@@ -144,7 +144,7 @@ async function reopen(disk: MemoryDisk, model: Model): Promise<void> {
 
 test('a power cut before any change to the disk loses no durable entry, and leaves no wrong one', async () => {
   let number = 0
-  for (let changes: number | undefined; changes === undefined; ) {
+  for (let changes: number | undefined; changes === undefined;) {
     number += CASE_STEP
     for (const isWeak of [false, true]) {
       const disk = new MemoryDisk({ folders: ['/data'] })

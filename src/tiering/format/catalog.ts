@@ -53,7 +53,7 @@ export async function listStoredPartitions(
 
 /** Returns the manifest of the newest mark, or undefined without a mark. A broker may write meanwhile. */
 export async function newestManifest(archive: RemotePartition): Promise<RemoteManifest | undefined> {
-  for (let mark = await archive.newestMark(); mark !== ''; ) {
+  for (let mark = await archive.newestMark(); mark !== '';) {
     try {
       return await archive.manifest(mark)
     } catch (error) {
@@ -77,7 +77,7 @@ export function ifReadable<T>(read: Promise<T>): Promise<T | undefined> {
 
 async function listFolders(store: ObjectStore, prefix: string): Promise<string[]> {
   const folders = new Set<string>()
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const objects = await store.list(prefix, LISTED_OBJECTS, after)
     for (const { name } of objects) {
       const slash = name.indexOf('/', prefix.length)

@@ -42,7 +42,7 @@ export function mergeLimitsOf(settings: LogSettings, pieceBytes: number, isDirty
 /** Returns the runs of adjacent pieces that are worth merging. Pure. */
 export function planMerges(pieces: readonly Piece[], limits: MergeLimits): Piece[][] {
   const runs = []
-  for (let from = 0; from < pieces.length; ) {
+  for (let from = 0; from < pieces.length;) {
     const run = longestRun(pieces.slice(from, from + PARTS_MAX), limits)
     if (run.length > 0) runs.push(run)
     from += Math.max(1, run.length)

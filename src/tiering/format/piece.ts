@@ -103,10 +103,10 @@ export class PieceBuilder {
 
   /** Adds whole batches, which follow the earlier ones. */
   add(batches: Buffer): void {
-    for (let at = 0; at < batches.length; ) {
+    for (let at = 0; at < batches.length;) {
       const block = this.#blockAt(this.bytes + at)
       const from = at
-      for (; at < batches.length && this.bytes + at - block.position < BLOCK_BYTES; ) {
+      for (; at < batches.length && this.bytes + at - block.position < BLOCK_BYTES;) {
         block.endOffset = lastOffsetOf(batches, at) + 1
         block.largestTimestamp = Math.max(block.largestTimestamp, maxTimestampOf(batches, at))
         at += batchBytesOf(batches, at)

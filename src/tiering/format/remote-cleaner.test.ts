@@ -103,7 +103,7 @@ test('a marker goes only after the batches of its transaction, in whatever piece
   const offsets = []
   for (let i = 0; i < 4; i++) {
     await log.add(`k${i}=1`)
-    for (const step = await log.begin(1); await step!(); );
+    for (const step = await log.begin(1); await step!(););
     await log.clock.advance(RETENTION_MS)
     const { bytes } = await log.read((await log.pieces())[1]!)
     offsets.push(Array.from(batchPositions(bytes), at => baseOffsetOf(bytes, at)).join(' '))

@@ -133,7 +133,7 @@ export class RemotePartition {
 
   /** Returns the id of the newest manifest that is marked as accepted, or '' if there is none. */
   async newestMark(): Promise<string> {
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const [first] = await this.store.list(this.prefix + MARKS_PREFIX, 1, after)
       const id = first ? idOfMark(first.name.slice(this.prefix.length)) : ''
       if (id !== undefined) return id

@@ -103,7 +103,7 @@ export async function bytesFrom(log: PartitionLog, offset: number): Promise<numb
   const entry = await segments[0]!.entryBefore(offset)
   // The index is sparse. The batches between its entry and the offset are read to be counted.
   let bytesBefore = entry.position
-  for (let next = entry.offset ?? segments[0]!.baseOffset; next < offset; ) {
+  for (let next = entry.offset ?? segments[0]!.baseOffset; next < offset;) {
     const slice = await log.read(next, 16 << 10, offset, true)
     for (const ref of slice.refs) ref.release()
     if (slice.bytes === 0) break
@@ -120,7 +120,7 @@ function epochsUpTo(
   log: PartitionLog,
 ) {
   const epochs = [...known]
-  for (let offset = startOffset; offset < endOffset; ) {
+  for (let offset = startOffset; offset < endOffset;) {
     const { epoch, endOffset: next } = log.epochs.spanAt(offset)
     if (epoch > (epochs.at(-1)?.epoch ?? -1)) epochs.push({ epoch, startOffset: offset })
     offset = next

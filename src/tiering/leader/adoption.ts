@@ -321,7 +321,7 @@ async function planAdoption(
 
 /** Returns the last batch in a range that has records for consumers, and where they end in the range. */
 async function lastRecordsIn(log: PartitionLog, from: number, to: number) {
-  for (let end = Math.min(to, log.committedEnd); end > from; ) {
+  for (let end = Math.min(to, log.committedEnd); end > from;) {
     const head = await headAt(log, end - 1)
     if (!head) return undefined
     if (!batch.isControl(head, 0) && batch.recordCountOf(head, 0) > 0) return { head, end }

@@ -205,7 +205,7 @@ export class ArchiverScheduler {
       void this.#attempt(led.rewriting, partition.log.folder, () => led.rewriter.run())
     if (!isDue) return
     void this.#attempt(led.running, partition.log.folder, async () => {
-      for (let hasMore = true; hasMore && !this.#task.isStopped && isCurrent(partition, led); ) {
+      for (let hasMore = true; hasMore && !this.#task.isStopped && isCurrent(partition, led);) {
         const { endOffset } = led.tier.record
         await this.#runRound(partition, led)
         led.running.problem = undefined

@@ -116,7 +116,7 @@ function* unfinished(): Iterable<Buffer> {
 
 function* cancelled(): Iterable<Buffer> {
   const request = encodeMessage(RangeRequest, { key: LARGE })
-  for (let stream = 1; stream < 20_000; ) {
+  for (let stream = 1; stream < 20_000;) {
     const frames: Buffer[] = []
     for (const end = stream + 200; stream < end; stream += 2)
       frames.push(...callFrames(stream, RANGE, request), numberFrame(FrameType.RST_STREAM, stream, CANCEL))

@@ -183,7 +183,7 @@ export class TierWorkload {
     })
     const lasting = this.#witness.topics.filter(name => name !== 'recreated')
     await producer.start()
-    for (const actors = this.#actors; !actors.isStopped; ) {
+    for (const actors = this.#actors; !actors.isStopped;) {
       for (let left = random.below(5); left >= 0; left--) {
         const place = { topic: this.#anyOf(lasting), partition: 0 }
         await producer.send(place, [this.#nextValue()], this.#nextKey())

@@ -293,7 +293,7 @@ export class LogModel {
 /** Returns all batches of a log, in parts of about `bytesMax` bytes. */
 export async function readAll(log: PartitionLog, bytesMax = 1 << 20): Promise<Buffer[]> {
   const parts: Buffer[] = []
-  for (let offset = log.startOffset; offset < log.endOffset; ) {
+  for (let offset = log.startOffset; offset < log.endOffset;) {
     const slice = await log.read(offset, bytesMax, log.endOffset, true)
     if (slice.nextOffset === offset)
       throw new Error(`${log.folder} returns nothing at ${offset} of ${log.endOffset}`)

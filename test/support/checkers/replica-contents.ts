@@ -7,7 +7,7 @@ import type { PartitionLog } from '../../../src/storage/log/partition-log.ts'
 /** Returns the committed batches of a log from an offset on. */
 export async function bytesFrom(log: PartitionLog, from: number): Promise<Buffer> {
   const parts: Buffer[] = []
-  for (let offset = from; offset < log.committedEnd; ) {
+  for (let offset = from; offset < log.committedEnd;) {
     const slice = await log.read(offset, 1 << 20, log.committedEnd, true)
     parts.push(...slice.parts.map(part => Buffer.from(part)))
     for (const ref of slice.refs) ref.release()

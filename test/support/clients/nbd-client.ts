@@ -119,7 +119,7 @@ export class NbdClient {
   /** Sends an option, and returns the data of the replies before its ACK. */
   async option(option: number, data = NOTHING): Promise<Buffer[]> {
     this.sendOption(option, data)
-    for (const replies: Buffer[] = []; ; ) {
+    for (const replies: Buffer[] = []; ;) {
       const head = await this.receive(20)
       if (head.readBigUInt64BE() !== 0x3e889045565a9n || head.readUInt32BE(8) !== option)
         throw new Error('the reply to an option is wrong')

@@ -19,7 +19,7 @@ export class NumberedLoad {
 
   async #write(broker: LiveBroker, partition: number): Promise<void> {
     const client = await broker.connect()
-    for (let next = 0; !this.#isStopped; ) {
+    for (let next = 0; !this.#isStopped;) {
       const values = Array.from({ length: 1 + (next % 30) }, () => `${next++} ${'x'.repeat(800)}`)
       const { errorCode } = await produce(client, this.#topic, values, { partition })
       if (errorCode !== 0) throw new Error(`the produce request returned error ${errorCode}`)

@@ -191,7 +191,7 @@ export class Exchange {
   /** Resolves when the server has allowed all of these bytes, or wants no more. */
   async write(bytes: Buffer, isLast = false): Promise<void> {
     const session = this.#session
-    for (let at = 0; !this.#hasEnded; ) {
+    for (let at = 0; !this.#hasEnded;) {
       const window = Math.max(0, session.streamWindow + this.#window)
       const length = Math.min(bytes.length - at, window, session.window, FRAME_BYTES_MAX)
       const isWhole = at + length === bytes.length

@@ -256,7 +256,7 @@ export interface ReadRecord {
  */
 export function readBatches(bytes: Buffer): ReadRecord[] {
   const records: ReadRecord[] = []
-  for (let at = 0; at + 12 <= bytes.length; ) {
+  for (let at = 0; at + 12 <= bytes.length;) {
     const end = at + 12 + bytes.readInt32BE(at + 8)
     if (end > bytes.length) break
     const batch = new Reader(bytes.subarray(at, end))

@@ -70,7 +70,7 @@ export class FakeConnection implements Connection {
 
 function framesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = []
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const end = at + 4 + bytes.readInt32BE(at)
     frames.push(bytes.subarray(at + 4, end))
     at = end

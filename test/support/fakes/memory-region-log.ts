@@ -24,7 +24,7 @@ export class MemoryRegionLog implements RegionLog {
 
   async *read(fromOffset: number) {
     const to = this.committedEnd
-    for (let start = Math.max(fromOffset, this.startOffset); start < to; ) {
+    for (let start = Math.max(fromOffset, this.startOffset); start < to;) {
       const found = this.#commands.slice(start - this.startOffset, start - this.startOffset + PART)
       const commands = found.map(one => ({ ...one, command: Buffer.from(one.command) }))
       const end = start + found.length

@@ -19,11 +19,7 @@ export interface ReceivedRequest {
 
 /** A status, a response, or a fault. With `trickle`, the head of a response comes byte by byte, forever. */
 export type SinkAction =
-  | number
-  | { status: number; headers?: Record<string, string>; body?: string }
-  | 'hang'
-  | 'trickle'
-  | 'reset'
+  number | { status: number; headers?: Record<string, string>; body?: string } | 'hang' | 'trickle' | 'reset'
 
 type Respond = (request: ReceivedRequest) => SinkAction | Promise<SinkAction>
 

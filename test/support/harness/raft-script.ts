@@ -175,7 +175,7 @@ export class RaftScript {
     const lines: string[] = []
     // A vote and the line of the term it begins need one sync each, and with one voter there is no message
     // between.
-    for (let quietRounds = 0; quietRounds < 3; ) {
+    for (let quietRounds = 0; quietRounds < 3;) {
       for (const replica of this.#replicas.values()) this.#sync(replica)
       const delivered = this.#deliver()
       lines.push(...delivered)

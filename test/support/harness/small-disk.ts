@@ -87,7 +87,7 @@ export class SmallDisk {
     await this.#allocate((await this.availableBytes()) - leftBytes - writtenBytes)
     const file = await open(this.#ballast, 'a')
     try {
-      for (let bytes = chunk.length; ; ) {
+      for (let bytes = chunk.length; ;) {
         const room = (await this.availableBytes()) - leftBytes
         if (leftBytes > 0 && room <= 0) return
         const wanted = leftBytes > 0 ? Math.min(bytes, room) : bytes

@@ -213,10 +213,7 @@ export class WorkerWorkload implements Crew {
     const member = new ShareMember(client, options)
     try {
       await member.join(await this.#topicIds(client))
-      for (
-        const end = clock.mono() + random.below(LIFE_MS);
-        clock.mono() < end && !this.#actors.isStopped;
-      ) {
+      for (const end = clock.mono() + random.below(LIFE_MS); clock.mono() < end && !this.#actors.isStopped;) {
         const [topic] = await client.refresh([this.topic])
         const own = topic!.partitions.filter(one => assignment[0]?.partitions.includes(one.partition))
         const leader = client.view.brokers.get(own[random.below(own.length || 1)]?.leader ?? -1)

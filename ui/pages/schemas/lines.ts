@@ -75,7 +75,7 @@ function* commonLines(left: readonly string[], right: readonly string[]): Genera
         lengths[y]![x] = isSame(y, x)
           ? lengths[y + 1]![x + 1]! + 1
           : Math.max(lengths[y + 1]![x]!, lengths[y]![x + 1]!)
-    for (let [y, x] = [0, 0]; y < height && x < width; ) {
+    for (let [y, x] = [0, 0]; y < height && x < width;) {
       if (isSame(y, x)) yield [start + y++, start + x++]
       else if (lengths[y + 1]![x]! >= lengths[y]![x + 1]!) y++
       else x++

@@ -353,7 +353,7 @@ describe('the place of a connection', () => {
     const served = await serve({ admit }, {}, tls)
     /** Resolves when one more client has come and gone than at the last call. */
     const whenFree = async () => {
-      for (seen++; freed < seen; ) await new Promise(resolve => setTimeout(resolve, 5))
+      for (seen++; freed < seen;) await new Promise(resolve => setTimeout(resolve, 5))
     }
     return { ...served, whenFree }
   }

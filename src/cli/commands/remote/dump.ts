@@ -130,7 +130,7 @@ async function* recordsOf(
   const bytes = await readPieceBatches(archive, piece)
   const aborted = isCommitted ? (await archive.index(piece)).aborted : []
   // A pass ends before a batch that it cannot decode. The next one throws its error.
-  for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset; ) {
+  for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset;) {
     before = next
     for await (const part of readFetched(bytes, next, aborted)) {
       next = part.nextOffset

@@ -87,7 +87,7 @@ export class ScheduleLog {
   async catchUp(): Promise<void> {
     const { clock } = this.#client
     const endOffset = await this.poll(0)
-    for (let movedMs = clock.mono(); this.#position < endOffset; ) {
+    for (let movedMs = clock.mono(); this.#position < endOffset;) {
       const before = this.#position
       await this.poll(CATCH_UP_WAIT_MS)
       if (this.#position > before) movedMs = clock.mono()
@@ -135,7 +135,7 @@ export class ScheduleLog {
   }
 
   async #readRun(run: readonly RecordPlace[], found: Map<number, BatchRecord>): Promise<void> {
-    for (let left = run; left.length > 0; ) {
+    for (let left = run; left.length > 0;) {
       const [wanted, { offset }] = [new Set(left.map(job => job.offset)), left[0]!]
       // A broker returns at least one batch, however small the limit.
       const maxBytes = left.reduce((sum, job) => sum + job.bytes, 0)

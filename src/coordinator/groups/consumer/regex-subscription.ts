@@ -123,7 +123,7 @@ export class RegexSubscription {
       this.#scan = { names, flipped: new Set(), revision: topics.revision }
     }
     const { names, flipped, revision } = this.#scan
-    for (let now = clock.mono(); regexTime.readyAt <= now; ) {
+    for (let now = clock.mono(); regexTime.readyAt <= now;) {
       const { done, value: name } = names.next()
       if (done) {
         for (const one of flipped) if (!this.topics.delete(one)) this.topics.add(one)

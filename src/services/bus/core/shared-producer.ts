@@ -23,8 +23,7 @@ import { type Bus, type BusHost, reportLimit } from './context.ts'
  * Where a record is stored, or a `KafkaError` or `ConnectionError`. After a timeout, it may still be stored.
  */
 export type ProduceOutcome =
-  | { readonly partition: number; readonly offset: number }
-  | { readonly error: unknown }
+  { readonly partition: number; readonly offset: number } | { readonly error: unknown }
 
 const BUFFER_SETTING = 'loggerhead.events.requests.memory.bytes'
 const SESSIONS_MAX = 1_000

@@ -95,7 +95,7 @@ export class EventFilter {
   async test(events: readonly CloudEvent[]): Promise<FilterResult[]> {
     const verdicts = events.map(event => evaluate(this.#root, event, () => undefined))
     const open = [...verdicts.keys()].filter(index => verdicts[index] === undefined)
-    for (let done = 0; done < open.length; ) {
+    for (let done = 0; done < open.length;) {
       const some = open.slice(done, done + TASK_EVENTS_MAX).map(index => events[index]!)
       const outcome = await this.#run(withinTaskBytes(some))
       if ('fault' in outcome) break

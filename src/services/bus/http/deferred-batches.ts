@@ -62,7 +62,7 @@ async function fetchBatch(
   const topics = [
     { topic, topicId, partitions: [{ partition, fetchOffset: record.offset, partitionMaxBytes: 1 }] },
   ]
-  for (const untilMs = clock.mono() + timeoutMs; !signal.aborted && clock.mono() < untilMs; ) {
+  for (const untilMs = clock.mono() + timeoutMs; !signal.aborted && clock.mono() < untilMs;) {
     const leader = await client.toLeader(view.findPartition(topic, partition)?.leader ?? -1)
     const { responses } = await leader.request(Fetch, { maxWaitMs: RETRY_MS, minBytes: 1, topics })
     const { errorCode, records } = responses[0]?.partitions[0] ?? {}

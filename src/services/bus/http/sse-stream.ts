@@ -141,7 +141,7 @@ export class SseStream {
   /** Returns when the client has gone, or the stream must be located again. */
   async #follow(feed: StreamFeed, write: WritePart): Promise<void> {
     const { signal } = this.#call.request
-    for (let next = -1; !signal.aborted; ) {
+    for (let next = -1; !signal.aborted;) {
       if (this.#isHeartbeatDue) await this.#heartbeat(write)
       const chunk = feed.chunk(next)
       if (chunk) {

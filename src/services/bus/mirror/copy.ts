@@ -36,7 +36,7 @@ export interface PrefixCopyOptions {
  */
 export async function copyPrefix(task: PrefixCopyOptions): Promise<boolean> {
   const hadRecords = await deleteVanished(task)
-  for (let rest = task.span, page = await readPage(task, rest); page.length > 0; ) {
+  for (let rest = task.span, page = await readPage(task, rest); page.length > 0;) {
     task.check()
     for (const version of page) {
       await task.target.put(version)

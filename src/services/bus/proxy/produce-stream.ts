@@ -158,8 +158,7 @@ function parseRecord(call: ProxyCall, bytes: Buffer) {
 
 /** A key or a value: its bytes, or JSON that a schema has yet to encode. */
 type ParsedPart =
-  | { bytes: Buffer | null; report?: object }
-  | { json: Buffer; choice: Parameters<typeof findSchema>[2] }
+  { bytes: Buffer | null; report?: object } | { json: Buffer; choice: Parameters<typeof findSchema>[2] }
 
 function parsePart(part: RecordPart, json: Json | undefined): ParsedPart {
   if (json === undefined || json === null) return { bytes: null }

@@ -26,7 +26,7 @@ export async function gather<Name extends SlicedView>(
   const ask = (nodeId: number, skip: number) =>
     host.unchecked.introspection.ask<SlicedView>(nodeId, view, { ...input, skip })
   const askOne = async (nodeId: number) => {
-    for (let skip: number | undefined = 0; skip !== undefined; ) {
+    for (let skip: number | undefined = 0; skip !== undefined;) {
       const answer = await ask(nodeId, skip)
       if (answer.silence) return void gathered.silent.push(answer)
       for (const row of answer.value.rows) gathered.rows.push(Object.assign(row, { nodeId }))

@@ -90,7 +90,7 @@ export const readingRoutes = {
       let { isDone } = search
       yield progress()
       const { clock } = call.host
-      for (let toldMs = clock.mono(); !isDone; ) {
+      for (let toldMs = clock.mono(); !isDone;) {
         await search.scan()
         const hits = search.take()
         for await (const record of search.show(hits)) yield { record }

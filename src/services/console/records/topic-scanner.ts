@@ -187,7 +187,7 @@ export class TopicScanner {
     const { partition, offsets, to } = job as Job
     // A record that is asked for by its offset may be in a transaction that is open or aborted.
     const isolation = offsets ? 'read-uncommitted' : 'read-committed'
-    for (let from = (job as Job).from; from < to; ) {
+    for (let from = (job as Job).from; from < to;) {
       const bytesMax = offsets
         ? Math.min(FETCH_BYTES_MAX, 1 + (offsets.filter(one => one > from).length << 14))
         : FETCH_BYTES_MAX

@@ -85,7 +85,7 @@ async function sendInParts(
   try {
     // The header comes first here, but in etcd with the last part.
     const { header } = (await parts.next()).value as RangePart
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       let part: RangePart | undefined
       const message = new StreamedMessage<typeof RangeStreamResponse>(async function* () {
         part ??= (await parts.next()).value as RangePart

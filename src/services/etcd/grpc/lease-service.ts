@@ -107,10 +107,10 @@ export function leaseMethods(node: KvServingNode, random: Random, authorizer: Kv
 /** Yields the requests that have arrived together. `pause` resolves in the next turn of the event loop. */
 async function* batchesOf<T>(requests: AsyncIterable<T>, pause: () => Promise<void>): AsyncIterable<T[]> {
   const iterator = requests[Symbol.asyncIterator]()
-  for (let next = iterator.next(); !(await next).done; ) {
+  for (let next = iterator.next(); !(await next).done;) {
     const batch: T[] = []
     const turn = pause()
-    for (let arrived: IteratorResult<T> | undefined = await next; arrived && !arrived.done; ) {
+    for (let arrived: IteratorResult<T> | undefined = await next; arrived && !arrived.done;) {
       batch.push(arrived.value)
       next = iterator.next()
       next.catch(() => {}) // it is awaited after this batch

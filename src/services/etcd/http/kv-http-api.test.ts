@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { begin, openWeb } from '../../../../test/support/clients/store-web.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'

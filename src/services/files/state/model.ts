@@ -101,8 +101,7 @@ export interface FileCommandResult extends Record<'file' | 'directory' | 'toDire
 
 /** The output of a query. */
 export type FileQueryResult<Output> =
-  | ({ readonly status: 'OK' } & Output)
-  | { readonly status: FileErrorCode }
+  ({ readonly status: 'OK' } & Output) | { readonly status: FileErrorCode }
 
 export interface DirectoryEntry extends Record<'inode' | 'cookie', number> {
   readonly name: string

@@ -27,13 +27,7 @@ export interface S3Context {
 
 /** An operation of Kafka's access rules, on the topic of a bucket. */
 export type BucketRight =
-  | 'READ'
-  | 'WRITE'
-  | 'DELETE'
-  | 'DESCRIBE'
-  | 'CREATE'
-  | 'ALTER_CONFIGS'
-  | 'DESCRIBE_CONFIGS'
+  'READ' | 'WRITE' | 'DELETE' | 'DESCRIBE' | 'CREATE' | 'ALTER_CONFIGS' | 'DESCRIBE_CONFIGS'
 
 export interface S3Operation {
   /** Amazon's name, such as `PutObject`. */

@@ -28,7 +28,7 @@ class Scene extends MemoryBucket {
     this.nowMs = nowMs
     const { lifecycle } = await this.read('configuration', { kinds: ['lifecycle'] })
     for (const scope of scopesOf(lifecycle!))
-      for (let { next } = await this.write('expire', scope); next; )
+      for (let { next } = await this.write('expire', scope); next;)
         ({ next } = await this.write('expire', { ...scope, from: next }))
     const { items } = await this.read('listVersions', { max: 1_000 })
     return items.map(({ key, content }) => key + (content?.etag ?? '×'))

@@ -183,7 +183,7 @@ async function pageOf<Item>(
   const items: Item[] = []
   const prefixes: string[] = []
   let escapes = 0
-  for (let last: string | undefined; ; ) {
+  for (let last: string | undefined; ;) {
     let next: { cursor: Cursor; name: string } | undefined
     for (const cursor of cursors) {
       const filling = cursor.fill()

@@ -1,5 +1,5 @@
 import { deepStrictEqual as same } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'vitest'
 import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'

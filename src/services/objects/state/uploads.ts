@@ -118,7 +118,7 @@ export async function completeUpload(
   const { headers, tags } = await headUpload(transaction, input)
   const chosen = new Set(input.blobIds)
   const parts: UploadedPart[] = []
-  for (let after = 0, hasMore = true; hasMore; ) {
+  for (let after = 0, hasMore = true; hasMore;) {
     const page = await listParts(transaction, { uploadId: id, after, max: PAGE })
     parts.push(...page.parts.filter(part => chosen.has(part.id)))
     if (page.parts.some(part => !chosen.has(part.id))) deleteUnlistedParts(transaction, id)

@@ -64,7 +64,7 @@ export class BlobWriter {
     let bytes = 0
     try {
       for await (const part of body) {
-        for (let copied = 0; copied < part.length; ) {
+        for (let copied = 0; copied < part.length;) {
           if (bytes === CHUNK_BYTES) {
             if (sent.length === UPLOAD_CHUNKS) await sent.shift()
             await this.#inFlight.acquire()

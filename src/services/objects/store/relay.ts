@@ -123,7 +123,7 @@ class Relay implements BucketJob {
   }
 
   async #dropUnwanted(bucket: BucketLog): Promise<void> {
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const { events, notifications } = await bucket.read('listEvents', { max: EVENTS_PAGE, after })
       const unwanted = unwantedOf(events, notifications?.rules ?? [])
       if (unwanted.length > 0) {

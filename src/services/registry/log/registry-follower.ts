@@ -221,7 +221,7 @@ export class RegistryFollower {
     const { state } = copy
     const editions = new Set<number>()
     let wantedEnd = offset
-    for (let movedAt = clock.mono(); state.end < wantedEnd && !copy.isStale; ) {
+    for (let movedAt = clock.mono(); state.end < wantedEnd && !copy.isStale;) {
       if (this.#isClosed || clock.mono() - movedAt > TIMEOUT_MS)
         throw new KafkaError('REQUEST_TIMED_OUT', '_schemas cannot be read')
       const from = state.end

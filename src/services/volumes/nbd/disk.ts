@@ -87,7 +87,7 @@ export class VolumeDisk {
     const { volume, attachment } = this.#export
     const { address } = this.#session
     const end = Math.floor((offset + length) / VOLUME_BLOCK_BYTES)
-    for (let first = Math.ceil(offset / VOLUME_BLOCK_BYTES); first < end; ) {
+    for (let first = Math.ceil(offset / VOLUME_BLOCK_BYTES); first < end;) {
       const step = () => attachment!.run(epoch => volume.write('trim', { address, epoch, first, end }))
       // A step deletes hundreds of records, so it counts as a large write.
       first = (await this.#writes.run(step, VOLUME_WRITE_BYTES_MAX)).next
@@ -136,7 +136,7 @@ function inPieces(
   if (bytes.length > 0 && bytes.length <= bytesMax - (offset % VOLUME_BLOCK_BYTES))
     return window.run(() => run(offset, bytes), bytes.length)
   const pieces: (() => Promise<void>)[] = []
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const at = offset + done
     const piece = bytes.subarray(done, done + bytesMax - (at % VOLUME_BLOCK_BYTES))
     pieces.push(() => window.run(() => run(at, piece), piece.length))

@@ -90,7 +90,7 @@ export class NbdTransmission {
   /** Resolves when the client has sent DISC. Requests may still be running then. */
   async run(): Promise<void> {
     const { client } = this.#session
-    for (const head = Buffer.alloc(28); ; ) {
+    for (const head = Buffer.alloc(28); ;) {
       const request = decode(await client.read(head))
       const { command, length } = request
       if (command === DISC) return

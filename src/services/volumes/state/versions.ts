@@ -38,7 +38,7 @@ export function blockOfKey(bytes: Buffer, keyAt: number): number {
 /** Returns the first blocks of a range, each with all its versions. */
 export async function readBlockPage(view: BlobView, first: number, end: number): Promise<BlockPage> {
   const blocks = new Map<number, BlockVersion[]>()
-  for (let from = blockKey(first), last = first; ; ) {
+  for (let from = blockKey(first), last = first; ;) {
     const entries = await view.scan({ from, to: blockKey(end) }, PAGE_RECORDS)
     for (const { key, valueBytes } of entries) {
       last = blockOfKey(key, 0)

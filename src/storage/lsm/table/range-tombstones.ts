@@ -49,7 +49,7 @@ export class RangeTombstones implements DeletedRanges {
     const reader = new VarintReader(bytes, 0)
     this.count = reader.next()
     const positions = new Uint32Array(this.count * POSITIONS)
-    for (let i = 0; i < positions.length; ) {
+    for (let i = 0; i < positions.length;) {
       for (let bound = 0; bound < 2; bound++) {
         const length = reader.next()
         positions[i++] = reader.at

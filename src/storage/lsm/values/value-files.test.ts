@@ -47,7 +47,7 @@ function large(text: string): Buffer {
 }
 
 async function settle(engine: KeyValueEngine): Promise<void> {
-  for (let before = -1; before !== engine.stats().diskWrittenBytes; ) {
+  for (let before = -1; before !== engine.stats().diskWrittenBytes;) {
     before = engine.stats().diskWrittenBytes
     await new ManualClock().settle()
     await new Promise(resolve => setTimeout(resolve, 5))

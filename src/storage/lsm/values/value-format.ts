@@ -38,7 +38,7 @@ export function* describeValues(bytes: Buffer, path: string): Iterable<DumpLine>
   const { body } = openSealedFile(MAGIC, VERSION, bytes.subarray(0, VALUE_HEADER_BYTES), path)
   const fileNumber = readStoredInt64(body, 0, path)
   yield dumpLine('header', { fileNumber }, `value file ${fileNumber}`)
-  for (let at = VALUE_HEADER_BYTES; at < bytes.length; ) {
+  for (let at = VALUE_HEADER_BYTES; at < bytes.length;) {
     if (at + VALUE_LENGTH_BYTES > bytes.length) throw new CorruptionError(path, at, 'a length is truncated')
     const length = bytes.readUInt32BE(at)
     const position = at + VALUE_LENGTH_BYTES

@@ -66,7 +66,7 @@ test('a bucket is created, listed, configured and deleted', () =>
 /** Follows a listing to its end, one item at a time. `markers` maps its parameters to their elements. */
 async function walk(s3: SendS3, line: string, markers: Record<string, string>): Promise<string[]> {
   const items: string[] = []
-  for (let next = ''; ; ) {
+  for (let next = ''; ;) {
     const { all, text } = await s3(`${line}&encoding-type=url${next}`)
     const [prefix] = /(?<=<CommonPrefixes><Prefix>)[^<]*/.exec(text) ?? []
     items.push(

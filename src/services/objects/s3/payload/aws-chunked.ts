@@ -29,12 +29,12 @@ export async function* decodeChunks(body: AsyncIterable<Buffer>, chunking: Chunk
   const { verifyChunk } = chunking
   const reader = new ByteReader(body)
   try {
-    for (let size = -1; size !== 0; ) {
+    for (let size = -1; size !== 0;) {
       const [, hex, signature = ''] = CHUNK_LINE.exec((await reader.text('\r\n', LINE_BYTES_MAX)) ?? '') ?? []
       if (!hex) throw s3Error('IncompleteBody', 'A chunk of the body does not begin with its size.')
       size = Number.parseInt(hex, 16)
       const hash = verifyChunk && createHash('sha256')
-      for (let left = size; left > 0; ) {
+      for (let left = size; left > 0;) {
         const piece = await reader.some(Math.min(left, PIECE_BYTES_MAX))
         left -= piece.length
         hash?.update(piece)

@@ -22,7 +22,7 @@ export class ByteReader {
 
   /** Returns the UTF-8 text before a delimiter and skips both, or returns undefined if it is too long. */
   async text(delimiter: string, bytesMax: number): Promise<string | undefined> {
-    for (let searched = 0; searched <= bytesMax; ) {
+    for (let searched = 0; searched <= bytesMax;) {
       const position = this.#held.indexOf(delimiter, searched, 'latin1')
       if (position > bytesMax) break
       if (position >= 0) return this.#take(position + delimiter.length).toString('utf8', 0, position)

@@ -26,7 +26,7 @@ export async function combineCrcs(
   const isWide = generator.high !== 0
   // Row r has x^(8·d·256^r) at index d − 1. So a part costs one product for each byte of its size.
   const powers: Polynomial[][] = []
-  for (let base = isWide ? { high: 1 << 23, low: 0 } : { high: 0, low: 1 << 23 }; powers.length < 5; ) {
+  for (let base = isWide ? { high: 1 << 23, low: 0 } : { high: 0, low: 1 << 23 }; powers.length < 5;) {
     const row = [base]
     while (row.length < 256) row.push(multiply(row.at(-1)!, base, generator))
     powers.push(row)

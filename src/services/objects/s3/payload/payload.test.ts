@@ -134,7 +134,7 @@ test.each([
   let isClosed = false
   async function* endless() {
     try {
-      for (yield Buffer.from(start); ++parts < 100; ) yield Buffer.alloc(4_096, '1')
+      for (yield Buffer.from(start); ++parts < 100;) yield Buffer.alloc(4_096, '1')
     } finally {
       isClosed = true
     }
