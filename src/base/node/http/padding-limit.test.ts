@@ -34,6 +34,7 @@ test.each([
 test.each([
   ['a length', `\r\n${HEAD}content-length: 900000\r\n\r\n${'x'.repeat(9e5)}`],
   ['one chunk', chunked(`80000\r\n${'x'.repeat(0x80000)}\r\n`)],
+  ['short lines as chunks', chunked(`a\r\n${'x'.repeat(10)}\r\n`.repeat(90_000))],
   ['tiny signed chunks', chunked(`1;chunk-signature=${'a'.repeat(144)}\r\nx\r\n`.repeat(3_000))],
 ])('a large body with %s is served', async (_, request) => {
   expect(await isServed(request)).toBe(true)

@@ -3,7 +3,8 @@
  * zeros before the size of a chunk, or chunk extensions. Node's parser skips any amount of them, and no
  * backpressure slows it down.
  *
- * Invariant: a body of any size passes, also in chunks of one byte with a signature each.
+ * Invariant: a body of any size passes, also in chunks of one byte with a signature each. The number of
+ * chunks is unknown, because the parser of Node 26.15 joins all that are in one read.
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
@@ -19,12 +20,17 @@ const UNCOUNTED_BYTES_MAX = 16 << 10
 export class PaddingLimit {
   /** The parsed bytes since the last request that its body does not explain. */
   #bytes = 0
+  #isChunked = false
+  /** The content of the chunks in the current read. */
+  #contentBytes = 0
 
   /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
   constructor(socket: Socket, pieces: ChunkFloodLimiter) {
     afterParsing(socket, parsed => {
       this.#bytes += parsed
-      if (this.#bytes > UNCOUNTED_BYTES_MAX) pieces.record(parsed / CHUNK_FRAME_BYTES)
+      if (this.#isChunked || this.#bytes > UNCOUNTED_BYTES_MAX)
+        pieces.record(Math.max(0, parsed - this.#contentBytes) / CHUNK_FRAME_BYTES)
+      this.#contentBytes = 0
       if (this.#bytes > PADDING_BYTES_MAX) socket.destroy()
     })
   }
@@ -32,10 +38,12 @@ export class PaddingLimit {
   /** Makes room for the body of a new request. */
   expect(request: IncomingMessage): void {
     this.#bytes = -Number(request.headers['content-length'] ?? 0)
+    this.#isChunked = 'transfer-encoding' in request.headers
   }
 
-  /** Makes room for a chunk of a body. The floor keeps a client from saving up room with tiny chunks. */
+  /** Makes room for content, each byte of which may have been a chunk. The floor limits what is saved up. */
   recordChunk({ length }: Buffer): void {
-    this.#bytes = Math.max(this.#bytes - length - CHUNK_FRAME_BYTES, -PADDING_BYTES_MAX)
+    this.#contentBytes += length
+    this.#bytes = Math.max(this.#bytes - length * (1 + CHUNK_FRAME_BYTES), -PADDING_BYTES_MAX)
   }
 }
