@@ -34,12 +34,20 @@ jobs:
       # This Node only runs npm. The Node of the tests is in package-lock.json.
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
-          node-version: 24
+          node-version: 26
+      # Go downloads the version that a go.mod requires by itself.
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@be666c2fcd27ec809703dec50e508c2fdc7f6654 # v5.2.0
+        with:
+          distribution: temurin
+          java-version: 25
       # Root installs system packages, and mounts the loop devices for power cuts and full disks.
       - name: Run .ci/run
         env:
           ALL: ${{ inputs.all && '--all' || '' }}
-        run: sudo env "PATH=$PATH" CI=true .ci/run ${ALL:+"$ALL"}
+        run: sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" CC=gcc-14 CI=true .ci/run ${ALL:+"$ALL"}
 
   # The quick tests, as a contributor without root runs them. Those that need Linux are skipped elsewhere.
   quick:
@@ -56,5 +64,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm test

@@ -57,7 +57,7 @@ const usage = `npm run bench -- events [options]
   --scale N        multiplies the numbers of events and streams: 0.02 tries the rows out
   --base REF       a commit without the event bus, for the row "unused"
   --write          puts the measured rows into ${PAGE}, and keeps the others
-It needs Go. The rows "streams" and "push" start Apache Kafka, which needs Java 17 and Maven.`
+It needs Go. The rows "streams" and "push" start Apache Kafka, which needs Java 25 and Maven.`
 
 async function measure(folder: string, wanted: readonly string[]): Promise<void> {
   const { peer, base } = values

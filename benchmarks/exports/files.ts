@@ -23,7 +23,7 @@ async function buildClient({ options }: FileBench) {
   const library = root ? [`-I${root}/usr/include`, ...globSync(`${root}/**/libnfs.a`)] : ['-lnfs']
   const [source, program] = [join(import.meta.dirname, 'nfs-load.c'), join(options.folder, 'nfs-load')]
   await runOrThrow('which', ['cc']).catch(skip('install a C compiler'))
-  await runOrThrow('cc', ['-O2', '-pthread', '-o', program, source, ...library])
+  await runOrThrow('cc', ['-std=gnu23', '-O2', '-pthread', '-o', program, source, ...library])
   return (server: FileServer, mode: string, amount: number) =>
     measure(server, async () => ({
       amount,

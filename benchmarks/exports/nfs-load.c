@@ -13,11 +13,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CLIENTS = 16 };
+constexpr int CLIENTS = 16;
 static struct nfs_context *clients[CLIENTS];
-static int count, is_small;
+static int count;
+static bool is_small;
 
-static void check(struct nfs_context *nfs, int is_ok) {
+static void check(struct nfs_context *nfs, bool is_ok) {
   if (is_ok) return;
   fprintf(stderr, "%s\n", nfs_get_error(nfs));
   exit(1);
@@ -43,7 +44,7 @@ static void *create_files(void *argument) {
     sprintf(path, "%s/file-%d", folder, n);
     check(nfs, nfs_unlink(nfs, path) == 0);
   }
-  return NULL;
+  return nullptr;
 }
 
 static void list(struct nfs_context *nfs) {
@@ -70,8 +71,8 @@ int main(int argc, char **argv) {
   struct timespec from, to;
   clock_gettime(CLOCK_MONOTONIC, &from);
   if (threads == 0) list(clients[0]);
-  for (intptr_t at = 0; at < threads; at++) pthread_create(&running[at], NULL, create_files, (void *)at);
-  for (int at = 0; at < threads; at++) pthread_join(running[at], NULL);
+  for (intptr_t at = 0; at < threads; at++) pthread_create(&running[at], nullptr, create_files, (void *)at);
+  for (int at = 0; at < threads; at++) pthread_join(running[at], nullptr);
   clock_gettime(CLOCK_MONOTONIC, &to);
   printf("%f\n", to.tv_sec - from.tv_sec + (to.tv_nsec - from.tv_nsec) / 1e9);
 }

@@ -7,7 +7,7 @@ const FULL_RUN_BYTES = 20e9
 
 /** Returns why no run can begin. `path` is the value of the variable PATH. */
 export function obstacles(folder: string, path: string): string[] {
-  const found = Object.entries({ go: 'Go', java: 'Java 17', mvn: 'Maven' })
+  const found = Object.entries({ go: 'Go', java: 'Java 25', mvn: 'Maven' })
     .filter(([program]) => !path.split(delimiter).some(place => existsSync(join(place, program))))
     .map(([program, name]) => `The benchmark needs ${name}, but ${program} is not on the PATH.`)
   if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) found.push(`There is no folder ${folder}.`)

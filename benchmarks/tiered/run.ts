@@ -53,7 +53,7 @@ const usage = `npm run bench -- tiered [options]
   --replica-mb N   size of the partition that gets a new replica (5000). A fiftieth of it is its tail
   --pieces N       pieces of the partition with which a broker starts (100000)
   --write          puts the measured rows into ${PAGE}, and keeps the others
-It needs Go. The row "folder" needs Java 17 and Maven. SeaweedFS and rclone come from the PATH, or from
+It needs Go. The row "folder" needs Java 25 and Maven. SeaweedFS and rclone come from the PATH, or from
 conda-forge through micromamba.`
 
 async function measure(folder: string, wanted: readonly string[]): Promise<void> {

@@ -17,7 +17,7 @@ import { runOrThrow } from '../../test/support/harness/process.ts'
 import { ensurePython } from '../support/python.ts'
 
 const BUF_VERSION = '1.76.0'
-const PROTOS_VERSION = '1.76.0'
+const PROTOS_VERSION = '1.76.1'
 /** The tools are large, and only this suite needs them. So they are not in package.json. */
 const tools = join(cacheFolder, `buf-${BUF_VERSION}-googleapis-${PROTOS_VERSION}`)
 const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-buf-'))

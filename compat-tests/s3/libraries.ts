@@ -50,7 +50,7 @@ export const boto3 = library(
   },
 )
 
-const jars = { name: 'aws-sdk-s3-2.61.5', artifacts: ['software.amazon.awssdk:s3:2.61.5'] }
+const jars = { name: 'aws-sdk-s3-2.61.10', artifacts: ['software.amazon.awssdk:s3:2.61.10'] }
 
 export const javaSdk = library('the SDK for Java', async () => {
   await ensureJars(jars)

@@ -1,18 +1,18 @@
-/**
- * Provides Kafka Connect with its file connectors and MirrorMaker 2. They have a version of their own: the
- * connectors of Apache Kafka 4.4.0 could not be downloaded with Maven, and older ones do not run on its jars.
- */
-import { classpath, ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+/** Provides Kafka Connect with its file connectors and MirrorMaker 2. */
+import {
+  classpath,
+  ensureKafkaJars,
+  javaArguments,
+  kafkaVersion,
+} from '../../test/support/harness/kafka-jars.ts'
 import { ensureJars, type JarSet, jarPath } from '../../test/support/harness/maven-jars.ts'
 
-const connectVersion = '4.3.0'
-
 const connect: JarSet = {
-  name: `kafka-connect-${connectVersion}`,
+  name: `kafka-connect-${kafkaVersion}`,
   artifacts: [
-    ...['runtime', 'file', 'mirror'].map(part => `org.apache.kafka:connect-${part}:${connectVersion}`),
-    'org.apache.logging.log4j:log4j-slf4j-impl:2.25.3',
-    'org.apache.logging.log4j:log4j-core:2.25.3',
+    ...['runtime', 'file', 'mirror'].map(part => `org.apache.kafka:connect-${part}:${kafkaVersion}`),
+    'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1',
+    'org.apache.logging.log4j:log4j-core:2.26.1',
   ],
 }
 

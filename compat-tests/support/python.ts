@@ -15,12 +15,12 @@ const folder = fileURLToPath(new URL('../python', import.meta.url))
 const requirements = join(folder, 'requirements.txt')
 
 const probe =
-  'import sys, venv, ensurepip; assert sys.version_info >= (3, 9), sys.version; print(sys.version)'
+  'import sys, venv, ensurepip; assert sys.version_info >= (3, 15), sys.version; print(sys.version)'
 const { status, stdout } = spawnSync('python3', ['-c', probe], { encoding: 'utf8' })
 
 /** Reason why the Python clients cannot run on this machine. Undefined if they can run. */
 export const pythonMissing =
-  status === 0 ? undefined : 'python3 is missing, older than 3.9, or without venv and ensurepip'
+  status === 0 ? undefined : 'python3 is missing, older than 3.15, or without venv and ensurepip'
 
 /** Creates the virtual environment if necessary, and returns the path of its Python. */
 export async function ensurePython(): Promise<string> {

@@ -16,7 +16,7 @@ static size_t cut(int fd, size_t count) {
   return call % 4 == 0 ? count : 1 + (call >> 8) % (count - 1);
 }
 
-#define NEXT(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define NEXT(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
   return NEXT(pwrite64)(fd, bytes, cut(fd, count), at);

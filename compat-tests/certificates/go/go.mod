@@ -2,6 +2,6 @@
 // No file here imports it, so "go mod tidy" would remove it.
 module pebble-tools
 
-go 1.18
+go 1.27
 
-require github.com/letsencrypt/pebble/v2 v2.10.0
+require github.com/letsencrypt/pebble/v2 v2.10.3

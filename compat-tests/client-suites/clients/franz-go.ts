@@ -8,8 +8,8 @@ import { parseGo } from '../parsers.ts'
 
 const module = {
   path: 'github.com/twmb/franz-go',
-  version: 'v1.22.2',
-  sum: 'h1:EdwIHGzD/4mgCpl/sNS0C74JYn6cL/r2KYS+8UC96Ww=',
+  version: 'v1.22.6',
+  sum: 'h1:jcKpJq+Vr1yKHyng0neftDKT09DN8wQLmm+CCbVVU4w=',
 }
 
 const settings = {

@@ -11,8 +11,8 @@ import { Brokers, openAuthorizer } from '../brokers.ts'
 import type { ClientSuite } from '../client-suite.ts'
 import { parsePytest } from '../parsers.ts'
 
-const version = '3.0.12'
-const sha256 = '4ccda3616b9aa5c353d74a97f2770d6cd1b950890d77ab0e8890e09a48eeed65'
+const version = '3.0.13'
+const sha256 = '27161a9f5e0620eb6ec88324e0b3bd16e86d85d204bd29f8b5e8da351f6d11d0'
 
 const settings = {
   ...openAuthorizer,

@@ -14,14 +14,14 @@ import { parseGo } from '../parsers.ts'
 
 const module = {
   path: 'github.com/IBM/sarama',
-  version: 'v1.61.1',
-  sum: 'h1:I59MWPHQUWqJNdRpsDUcbeCriog8SxjQaPfHNWxidEg=',
+  version: 'v1.63.0',
+  sum: 'h1:/6+VW+pFipC/3mBf+z8/+ZDJQ3Ex/OELCpDo5T+Ww98=',
 }
 
 const toxiproxyModule = {
   path: 'github.com/Shopify/toxiproxy/v2',
-  version: 'v2.12.0',
-  sum: 'h1:d1x++lYZg/zijXPPcv7PH0MvHMzEI5aX/YuUi/Sw+yg=',
+  version: 'v2.13.0',
+  sum: 'h1:+SASZmq0GBNEc38gHzWvWkntJCk7olgfZr1sP6O/Bhk=',
 }
 
 const nodeIds = [1, 2, 3, 4, 5]

@@ -1,5 +1,5 @@
 module loggerhead/verifiers
 
-go 1.26.0
+go 1.27.0
 
 require github.com/standard-webhooks/standard-webhooks/libraries v1.4.2

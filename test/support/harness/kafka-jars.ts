@@ -19,8 +19,8 @@ const kafka: JarSet = {
   artifacts: [
     `org.apache.kafka:kafka_2.13:${kafkaVersion}`,
     `org.apache.kafka:kafka-tools:${kafkaVersion}`,
-    'org.apache.logging.log4j:log4j-slf4j-impl:2.25.3',
-    'org.apache.logging.log4j:log4j-core:2.25.3',
+    'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1',
+    'org.apache.logging.log4j:log4j-core:2.26.1',
   ],
   files: { 'tools-log4j2.yaml': log4j('SYSTEM_ERR', 'WARN') },
 }
