@@ -35,7 +35,7 @@ const libraries = Object.keys({ ...dependencies, ...peerDependencies })
 const belongsTo = (names, id) => names.some(name => id === name || id.startsWith(`${name}/`))
 
 /** These libraries have only ES modules, so the CommonJS files contain converted copies of them. */
-const esmOnly = ['@peculiar', 'jose']
+const esmOnly = ['@peculiar', '@rgrove', 'cross-spawn', 'jose']
 
 const options = {
   cwd: root,

@@ -1,11 +1,7 @@
 /** Runs a program that the user has named, as a shell would. */
-import { spawn as spawnExecutable } from 'node:child_process'
 import { constants } from 'node:os'
-import { lazyLibrary } from '../lazy-library.ts'
-
-/** On Windows, `npm` and many other commands are batch files, which Node's own function does not start. */
-const spawn =
-  process.platform === 'win32' ? lazyLibrary<typeof spawnExecutable>('cross-spawn')() : spawnExecutable
+// On Windows, `npm` and many other commands are batch files, which Node's own function does not start.
+import { spawn } from 'cross-spawn'
 
 const DESCRIPTORS = { stdout: 1, stderr: 2 } as const
 /** The stream of this process that gets the standard output of a program. */
