@@ -413,6 +413,13 @@ describe.each([
     expect(await validate(stored)).toBe(stored)
   })
 
+  test('refuses a block that expands beyond 128 KiB, as some consumers and Node 26.15 do', async () => {
+    const batch = batchWith(compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078)
+    const outcome = await settle(() => validate(batch, rules))
+    expect(Buffer.isBuffer(outcome)).toBe(false)
+    expect(outcome).toMatchObject({ error: 'INVALID_RECORD', message: expect.stringContaining('zstd: ') })
+  })
+
   test.each([
     ['a spare bit in the first stream', withLastByte(0, '02'), 512],
     ['a spare bit in the second stream', withLastByte(1, '02'), 512],
@@ -425,7 +432,6 @@ describe.each([
     ['a code of 12 bits', huffmanBlock(1, '8b cba987654321', ['03']), 1],
     ['an FSE table of one symbol', compressedZstdBlock('00 01 94 f003 00 00 20'), 3],
     ['an FSE table in the last three bytes', compressedZstdBlock('00 01 58 00 00 103f 20'), 3],
-    ['a block that expands beyond 128 KiB', compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078],
     ['a count of no sequences in two bytes', compressedZstdBlock('00 8000'), 0],
     ['a compressed block of two bytes', compressedZstdBlock('00 00'), 0],
     ['a compressed block of 128 KiB', compressedZstdBlock(`ccff1f ${'61'.repeat(131_068)} 00`), 131_068],
