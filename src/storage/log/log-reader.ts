@@ -18,7 +18,7 @@
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, isSystemError } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
+import { BATCH_HEADER_BYTES, baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { checkBatches, findBatch } from './checked-batches.ts'
 import type { DamagedSegments } from './damaged-segments.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
@@ -114,6 +114,9 @@ function readTail(
  * Adds the batches of a buffer to a slice, beginning with the batch that contains `offset`. Stops before the
  * first batch that would exceed `bytesMax` or `limit`, or that is incomplete. Returns the position in the
  * buffer where it stopped.
+ *
+ * It also stops before a batch that overlaps the previous one, which franz-go takes for corruption. A bucket
+ * has such batches: records that were adopted after a restore fill a part of the batch that skipped them.
  */
 export function addBatches(
   slice: LogSlice,
@@ -132,6 +135,7 @@ export function addBatches(
     if (lastOffset >= offset) {
       const isFirst = slice.bytes === 0
       if (lastOffset >= limit || (slice.bytes + bytes > bytesMax && !(isFirst && needsOne))) break
+      if (!isFirst && baseOffsetOf(buffer, at) < slice.nextOffset) break
       if (start < 0) start = at
       slice.bytes += bytes
       slice.nextOffset = lastOffset + 1

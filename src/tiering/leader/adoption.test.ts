@@ -12,6 +12,7 @@ import { alterConfigs } from '../../client/admin/configs.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
+import { baseOffsetOf, batchPositions, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { repairPartition } from '../../storage/directory/repair.ts'
 
@@ -49,6 +50,29 @@ async function startOn(fixture: TierFixture, copy: KeptBackup, nodeId = 1): Prom
   await restoreHost(fixture.cluster.hosts.get(nodeId)!, copy)
   await fixture.cluster.start(nodeId)
 }
+
+test('no response has overlapping batches, although adopted records fill a part of the jump', () =>
+  TierFixture.play(async fixture => {
+    await fixture.createTopic('orders')
+    await write(fixture, 'before')
+    const backup = await backUp(fixture)
+    await write(fixture, 'adopted')
+    await startOn(fixture, backup)
+    await fixture.adopt()
+    await write(fixture, 'after')
+    expect(await fixture.consume('orders')).toEqual(['before', 'adopted', 'after'])
+    const partition = fixture.leader('orders')
+    for (let offset = 0; offset < partition.highWatermark;) {
+      const slice = await partition.tryRead(offset, 1 << 20, 0, true)
+      await slice.pending?.retry
+      const bytes = Buffer.concat(slice.parts)
+      for (const ref of slice.refs) ref.release()
+      for (const at of batchPositions(bytes)) {
+        if (at > 0) expect(baseOffsetOf(bytes, at)).toBeGreaterThanOrEqual(offset)
+        offset = lastOffsetOf(bytes, at) + 1
+      }
+    }
+  }))
 
 test('a restored backup only reads the bucket, and has the records of both sides after the adoption', () =>
   TierFixture.play(async fixture => {
