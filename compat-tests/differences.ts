@@ -40,15 +40,6 @@ const onlyBrokers = 'only brokers send requests as replicas, and there is no oth
 
 const odd = (api: string) => `odd values > ${api}`
 
-/** Returns a difference in what a client says when it must have a certificate, but has none. */
-const certificateNeeded = (client: string, kafka: string, loggerhead: string): Difference => ({
-  scenario: `${client} > has no certificate where one is needed`,
-  path: 'refused',
-  kafka,
-  loggerhead,
-  reason: 'TLS 1.3 has an alert of its own for this; Apache Kafka reports a bad certificate',
-})
-
 /** Returns a difference in what a client of Node says about a certificate that it does not trust. */
 const untrusted = (client: string, error: string): Difference => ({
   scenario: `${client} > does not trust the authority`,
@@ -132,23 +123,6 @@ const groupProtocols: readonly Difference[] = [
 const secured: readonly Difference[] = [
   untrusted('kafkajs', 'KafkaJSConnectionError: Connection error'),
   untrusted('platformatic', 'Error'),
-  ...[
-    { client: 'kafkajs', error: 'KafkaJSConnectionError: Connection error: alert ' },
-    { client: 'kcat', error: 'Receive failed: alert ' },
-    { client: 'confluent-kafka', error: '_TRANSPORT: Receive failed: alert ' },
-    { client: 'franz-go', error: 'remote error: tls: ' },
-    {
-      client: 'sarama',
-      error: 'kafka: client has run out of available brokers to talk to: remote error: tls: ',
-    },
-  ].map(({ client, error }) =>
-    certificateNeeded(client, `${error}bad certificate`, `${error}certificate required`),
-  ),
-  certificateNeeded(
-    'java',
-    'SslAuthenticationException: SSLHandshakeException: Received fatal alert: bad_certificate',
-    'SslAuthenticationException: SSLHandshakeException: Received fatal alert: certificate_required',
-  ),
   {
     scenario: 'sarama > has an expired token',
     path: 'refused',
