@@ -49,11 +49,17 @@ export function followProductionGuide(open: () => Promise<Deployment>): void {
     await workstation.run('loggerhead cluster health --exit-when-healthy --timeout 120')
     for (const id of HOSTS)
       await expect.poll(() => statusOf(id, ':9644/health/ready'), { timeout: 60_000 }).toBe('200')
+    // A partition has no leader for a moment while it returns to its preferred one.
+    await expect.poll(inSyncSets, { timeout: 30_000 }).toEqual(new Set([HOSTS.join()]))
+  }
+
+  async function inSyncSets(): Promise<Set<string>> {
     const topics: { partitions: { inSync: number[] }[] }[] = JSON.parse(
       await workstation.run('loggerhead topic describe orders customers --json'),
     )
-    for (const { inSync } of topics.flatMap(({ partitions }) => partitions))
-      expect(inSync.toSorted()).toEqual(HOSTS)
+    return new Set(
+      topics.flatMap(({ partitions }) => partitions.map(({ inSync }) => inSync.toSorted().join())),
+    )
   }
 
   /** Expects that a topic has each of these orders, none twice, and none that was aborted. */
