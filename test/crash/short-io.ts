@@ -15,12 +15,11 @@ const source = fileURLToPath(new URL('short-io.c', import.meta.url))
 export async function shortIo(rounds: number, report: Report): Promise<void> {
   const { folder, remove } = await temporaryFolder()
   const library = `${folder}/short-io.so`
-  const compiled = await run(process.env.CC ?? 'gcc', ['-std=c23', '-shared', '-fPIC', '-O1', '-o', library, source, '-ldl']).catch(
-    () => undefined,
-  )
+  const options = ['-std=c23', '-shared', '-fPIC', '-O1', '-o', library, source, '-ldl']
+  const compiled = await run(process.env.CC ?? 'gcc', options).catch(() => undefined)
   if (compiled?.code !== 0) {
     await remove()
-    return report.skip('short reads and writes', 'gcc is missing, or too old to build the C23 library that causes them')
+    return report.skip('short reads and writes', 'no gcc with C23 can build the library that causes them')
   }
   const env = { LD_PRELOAD: library }
   const broker = await ObservedBroker.create({
