@@ -197,10 +197,8 @@ test('fixed limits have the values of the source', () => {
     ],
     'connections with HTTP/1.1 per service': ['src/base/http/http.ts', 'HTTP1_CONNECTIONS_MAX = 1_000'],
     'unread HTTP/1.1 responses per port': ['src/base/node/http/http1-server.ts', 'unreadBytesMax: 256 << 20'],
-    'padding of an HTTP/1.1 request (leading empty lines, and chunk framing beyond 256 bytes)': [
-      'src/base/node/http/padding-limit.ts',
-      'PADDING_BYTES_MAX = 112 << 10',
-    ],
+    'padding of an HTTP/1.1 request (leading empty lines, and chunk framing beyond 256 bytes per content byte)':
+      ['src/base/node/http/padding-limit.ts', 'PADDING_BYTES_MAX = 112 << 10'],
     'memory for large key-value responses over HTTP/1.1': [
       'src/base/node/http/http1-server.ts',
       'partsBytes: 64 << 20',
