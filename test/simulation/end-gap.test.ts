@@ -1,11 +1,13 @@
 /**
- * Tests the replication of an idle log that lacks its last batches, as after a salvage.
+ * Tests the replication and the readers of an idle log that lacks its last batches, as after a salvage.
  *
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
 import { replaceFile } from '../../src/base/disk.ts'
 import { silentLogger } from '../../src/base/logger.ts'
+import { readLogBatches } from '../../src/broker/fetching/log-batches.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
@@ -31,6 +33,14 @@ async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<
     const rewriter = new SegmentRewriter(log, directory!.environment, options)
     await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([0]), keep: batch => batch })
   }
+}
+
+/** Empties the guard of the first segment on broker 1, and starts all brokers. */
+async function damageGuard(cluster: SimulatedCluster): Promise<void> {
+  const guard = partitionOn(cluster, 1)!.log.segments[0]!.file('.guard')
+  await cluster.brokers.get(1)!.close()
+  await replaceFile(cluster.hosts.get(1)!.disk, guard, Buffer.alloc(0))
+  await Promise.all([cluster.start(1), cluster.start(3)])
 }
 
 test.each([
@@ -61,14 +71,44 @@ test('a leader serves if its majority requires a follower that is behind the gap
 test('a leader does not read again and again at a gap that no guard confirms', () =>
   SimulatedCluster.playOn({ brokers: 3, logger: silentLogger }, async cluster => {
     await leaveGap(cluster, [1])
-    const guard = partitionOn(cluster, 1)!.log.segments[0]!.file('.guard')
-    await cluster.brokers.get(1)!.close()
-    await replaceFile(cluster.hosts.get(1)!.disk, guard, Buffer.alloc(0))
-    await Promise.all([cluster.start(1), cluster.start(3)])
+    await damageGuard(cluster)
     const read = vi.spyOn(partitionOn(cluster, 1)!.log, 'read')
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
     await cluster.ask(2, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
     await cluster.pause(2_000)
     expect(read.mock.calls.length).toBeGreaterThan(0)
     expect(read.mock.calls.length).toBeLessThan(50)
+  }))
+
+test.each(['read-uncommitted', 'read-committed'] as const)('a %s consumer reaches the end', isolation =>
+  SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
+    await leaveGap(cluster, [1])
+    const position = { topic: 't', partition: 0, offset: 0, endOffset: 2 }
+    const values: string[] = []
+    let isAtEnd = false
+    const consuming = (async () => {
+      for await (const { records } of new PartitionFetcher(cluster.client, [position], {
+        isolation,
+      }).batches())
+        values.push(...records.map(({ value }) => String(value)))
+      isAtEnd = true
+    })()
+    await Promise.all([consuming, cluster.until(() => isAtEnd, 5_000)])
+    expect(values).toEqual(['kept'])
+  }),
+)
+
+test('the broker passes the gap when it looks for the record of a dead letter', () =>
+  SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
+    await leaveGap(cluster, [1])
+    const read = await readLogBatches(partitionOn(cluster, 1)!, 1, 1_000)
+    expect(read).toMatchObject({ batches: [], nextOffset: 2 })
+  }))
+
+test('a consumer does not skip a gap that no guard confirms', () =>
+  SimulatedCluster.playOn({ brokers: 3, logger: silentLogger }, async cluster => {
+    await leaveGap(cluster, [1])
+    await damageGuard(cluster)
+    await cluster.until(() => partitionOn(cluster, 1)?.replica.isServing === true)
+    await expect(partitionOn(cluster, 1)!.read(1, 1_000, 0, true)).rejects.toThrow('no guard explains')
   }))

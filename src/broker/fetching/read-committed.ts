@@ -51,10 +51,7 @@ function withAborted(slice: PartitionSlice, aborted: readonly AbortedTransaction
   return aborted.length === 0 ? slice : { ...slice, aborted }
 }
 
-/**
- * Reads at an isolation level. The arguments are those of `Partition.tryRead`. If compaction has removed all
- * that the level shows from `offset` on, the slice is empty, and its `nextOffset` is after this gap.
- */
+/** Reads at an isolation level. The arguments are those of `Partition.tryRead`. */
 export function readIsolated(
   partition: Partition,
   offset: number,
@@ -62,19 +59,7 @@ export function readIsolated(
   isolation: number,
   needsOne: boolean,
 ): PartitionSlice | Promise<PartitionSlice> {
-  const { log } = partition
-  const isCommitted = isolation === IsolationLevel.READ_COMMITTED
-  const reading = isCommitted
+  return isolation === IsolationLevel.READ_COMMITTED
     ? readCommitted(partition, offset, bytesMax, needsOne)
     : partition.tryRead(offset, bytesMax, isolation, needsOne)
-  if (!isPromise(reading) || !needsOne) return reading
-  const limit = isCommitted ? partition.lastStableOffset : partition.highWatermark
-  return reading.then(slice => {
-    const isCompacted =
-      offset >= (partition.tier?.localStart ?? log.startOffset) &&
-      limit <= Math.min(log.cleanedTo, log.committedEnd)
-    return slice.bytes === 0 && offset < limit && isCompacted && !slice.pending
-      ? { ...slice, nextOffset: limit }
-      : slice
-  })
 }

@@ -29,6 +29,7 @@ import {
 import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { buildEndTransactionMarker, type TransactionEnd } from '../../protocol/record-control.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { isEndGap } from '../../storage/log/end-gap.ts'
 import type { EpochEnd } from '../../storage/log/leader-epochs.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
@@ -529,7 +530,7 @@ export class Partition {
    * isolation level hides. With `needsOne`, the first batch is returned even if it is larger than `bytesMax`.
    *
    * If compaction has left nothing in the bucket, the slice is empty, and its `nextOffset` is the local
-   * start.
+   * start. If the log has no further batch that the level shows, it is where the next one will begin.
    */
   read(offset: number, bytesMax: number, isolation: number, needsOne: boolean): Promise<PartitionSlice> {
     return untilLoaded(() => this.tryRead(offset, bytesMax, isolation, needsOne))
@@ -557,11 +558,21 @@ export class Partition {
     if (offset < log.startOffset || offset > log.endOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE')
     const slice = log.read(offset, bytesMax, limit, needsOne)
     if (!isPromise(slice)) return slice
-    return slice.catch(error => {
+    const passGap = (read: PartitionSlice) =>
+      needsOne && read.bytes === 0 ? this.#passEndGap(log, read, limit) : read
+    return slice.then(passGap).catch(error => {
       // During the read, the partition may have moved, or the records may have left for the bucket.
       if (this.log === log && !(this.tier && offset < log.startOffset)) throw error
       return this.tryRead(offset, bytesMax, isolation, needsOne)
     })
+  }
+
+  /** Moves an empty slice to `limit` if no batch precedes that. Otherwise, its reader might wait forever. */
+  async #passEndGap(log: PartitionLog, empty: PartitionSlice, limit: number): Promise<PartitionSlice> {
+    const from = empty.nextOffset
+    if (from < (this.tier?.localStart ?? log.startOffset) || from >= limit) return empty
+    const isCompacted = limit <= Math.min(log.cleanedTo, log.committedEnd)
+    return isCompacted || (await isEndGap(log, from, limit)) ? { ...empty, nextOffset: limit } : empty
   }
 
   /** Returns whether a read from this offset needs no disk access. */
