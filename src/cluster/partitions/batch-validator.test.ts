@@ -397,6 +397,12 @@ describe.each([
     huffmanBlock(512, tree, streams.with(stream, EXACT_STREAM.slice(0, -2) + byte))
   const intact = withLastByte(0, '01')
 
+  async function expectRefused(batch: Buffer): Promise<void> {
+    const outcome = await settle(() => validate(batch, rules))
+    expect(Buffer.isBuffer(outcome)).toBe(false)
+    expect(outcome).toMatchObject({ error: 'INVALID_RECORD', message: expect.stringContaining('zstd: ') })
+  }
+
   test('accepts Huffman streams that end with their last literal', async () => {
     const batch = batchWith(
       intact + huffmanBlock(512, '', streams) + huffmanBlock(128, '', [EXACT_STREAM]),
@@ -414,10 +420,7 @@ describe.each([
   })
 
   test('refuses a block that expands beyond 128 KiB, as some consumers and Node 26.15 do', async () => {
-    const batch = batchWith(compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078)
-    const outcome = await settle(() => validate(batch, rules))
-    expect(Buffer.isBuffer(outcome)).toBe(false)
-    expect(outcome).toMatchObject({ error: 'INVALID_RECORD', message: expect.stringContaining('zstd: ') })
+    await expectRefused(batchWith(compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078))
   })
 
   test.each([
@@ -438,8 +441,6 @@ describe.each([
   ])('refuses %s, as some consumers do, but reads it once stored', async (_, blocks, contentBytes) => {
     const batch = batchWith(blocks, contentBytes)
     expect(readRecords(batch)).toHaveLength(1)
-    const outcome = await settle(() => validate(batch, rules))
-    expect(Buffer.isBuffer(outcome)).toBe(false)
-    expect(outcome).toMatchObject({ error: 'INVALID_RECORD', message: expect.stringContaining('zstd: ') })
+    await expectRefused(batch)
   })
 })
