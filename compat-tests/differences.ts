@@ -123,17 +123,6 @@ const groupProtocols: readonly Difference[] = [
 const secured: readonly Difference[] = [
   untrusted('kafkajs', 'KafkaJSConnectionError: Connection error'),
   untrusted('platformatic', 'Error'),
-  {
-    scenario: 'sarama > has an expired token',
-    path: 'refused',
-    kafka:
-      'kafka: client has run out of available brokers to talk to: kafka server: SASL Authentication failed: ' +
-      'Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER',
-    loggerhead:
-      'kafka: client has run out of available brokers to talk to: kafka server: SASL Authentication failed: ' +
-      '{"status":"invalid_token"}',
-    reason: 'says that the token is invalid, and not only that something is',
-  },
   ...[
     {
       client: 'platformatic',
