@@ -41,8 +41,7 @@ export class Http1Body implements BodySource {
   #wake: (() => void) | undefined
 
   constructor(request: IncomingMessage, response: ServerResponse, bodies: Http1Bodies, isAsking: boolean) {
-    const isChunked = 'transfer-encoding' in request.headers
-    this.contentLength = isChunked ? undefined : Number(request.headers['content-length'] ?? 0)
+    this.contentLength = contentLengthOf(request)
     this.#request = request
     this.#response = response
     this.#bodies = bodies
@@ -161,4 +160,9 @@ export class Http1Body implements BodySource {
       }
     }
   }
+}
+
+/** Returns the declared size of a body, or undefined if it arrives in chunks. */
+export function contentLengthOf({ headers }: IncomingMessage): number | undefined {
+  return 'transfer-encoding' in headers ? undefined : Number(headers['content-length'] ?? 0)
 }

@@ -53,7 +53,7 @@ import { faultHandlerOf, guardEmitter } from '../socket-guard.ts'
 import { afterTick } from '../time/real-time.ts'
 import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
-import { type Http1Bodies, Http1Body } from './http1-body.ts'
+import { contentLengthOf, type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
 import { keepParsing } from './parser-hooks.ts'
 import { UnreadResponses } from './unread-responses.ts'
@@ -233,9 +233,9 @@ export class Http1Server {
       if (last?.response && (last.next || !mayHaveArrived(last.response)))
         return void this.#pieces.disconnect(socket)
       const padding = this.#paddings.get(socket)
-      padding?.expect(request)
-      if ('transfer-encoding' in request.headers)
-        this.#pieces.watch(request, chunk => padding?.recordChunk(chunk))
+      const contentLength = contentLengthOf(request)
+      padding?.expect(contentLength)
+      if (contentLength === undefined) this.#pieces.watch(request, chunk => padding?.recordChunk(chunk))
       const serve = () => {
         this.#track(request, response)
         const body = new Http1Body(request, response, this.#bodies, isAsking)

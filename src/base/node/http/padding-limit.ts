@@ -6,7 +6,6 @@
  * Invariant: a body of any size passes, also in chunks of one byte with a signature each. The number of
  * chunks is unknown, because the parser of Node 26.15 joins all that are in one read.
  */
-import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { afterParsing } from './parser-hooks.ts'
@@ -26,6 +25,8 @@ export class PaddingLimit {
 
   /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
   constructor(socket: Socket, pieces: ChunkFloodLimiter) {
+    // The bytes that were read and put back reach the parser without a report.
+    if (socket.readableLength > 0) pieces.record(socket.readableLength / CHUNK_FRAME_BYTES)
     afterParsing(socket, parsed => {
       this.#bytes += parsed
       if (this.#isChunked || this.#bytes > UNCOUNTED_BYTES_MAX)
@@ -35,10 +36,10 @@ export class PaddingLimit {
     })
   }
 
-  /** Makes room for the body of a new request. */
-  expect(request: IncomingMessage): void {
-    this.#bytes = -Number(request.headers['content-length'] ?? 0)
-    this.#isChunked = 'transfer-encoding' in request.headers
+  /** Makes room for the body of a new request. One in chunks has no length. */
+  expect(contentLength: number | undefined): void {
+    this.#bytes = -(contentLength ?? 0)
+    this.#isChunked = contentLength === undefined
   }
 
   /** Makes room for content, each byte of which may have been a chunk. The floor limits what is saved up. */

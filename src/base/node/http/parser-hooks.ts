@@ -9,14 +9,19 @@ interface Parser {
 
 type ParsedSocket = Socket & { parser?: Parser | null }
 
-/** Reports the size of each read that was parsed. The socket must have its parser. */
+const READ_BYTES_MAX = 64 << 10
+
+/**
+ * Reports the size of each read that was parsed. One that fails, perhaps after thousands of trailers, counts
+ * as full. The socket must have its parser.
+ */
 export function afterParsing({ parser }: ParsedSocket, listener: (bytes: number) => void): void {
   const slot = parser?.constructor.kOnExecute ?? -1
   const afterRead = parser?.[slot]
   if (!afterRead) return
   parser[slot] = parsed => {
     afterRead(parsed)
-    if (typeof parsed === 'number') listener(parsed)
+    listener(typeof parsed === 'number' ? parsed : READ_BYTES_MAX)
   }
 }
 
