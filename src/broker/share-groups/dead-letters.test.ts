@@ -8,6 +8,8 @@ import { alterConfigs } from '../../client/admin/configs.ts'
 import { deleteUser, revokeUsers, setCredential } from '../../client/admin/users.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
+import { Compression } from '../../protocol/compression.ts'
+import { buildBatch, withRecords } from '../../protocol/record.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
 
 const NAME = 'errors.deadletterqueue.topic.name'
@@ -292,4 +294,19 @@ test('letters stop when a user whom the cluster does not store is revoked', () =
     expect(await lettersIn(fixture)).toEqual([])
     await configureAsAnn(fixture, group)
     expect(await lettersIn(fixture)).toEqual([0])
+  }))
+
+test('a batch that cannot be decompressed keeps back only its own letters, until copies are turned off', () =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], CONSENT)
+    const unreadable = withRecords(buildBatch([{ value: 'job' }]), Compression.zstd, Buffer.alloc(20))
+    await fixture.produce(1)
+    await fixture.leader.context.cluster.partitions.require('jobs', 0).appendOwn(unreadable)
+    await fixture.produce(1)
+    await rejectAll(fixture, 2)
+    expect(await lettersIn(fixture)).toEqual([0, 2])
+    expect(await fixture.offsets()).toEqual(['from 1, lag 1'])
+    expect(fixture.warnings.at(-1)).toContain('the batch at offset 1 cannot be copied')
+    await fixture.configure({ 'errors.deadletterqueue.copy.record.enable': false })
+    expect(await lettersIn(fixture)).toEqual([0, 2, 1])
   }))

@@ -21,7 +21,7 @@ import type { InFlightRange, InFlightState } from '../../coordinator/delivery/in
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
-import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
+import { BATCH_HEADER_BYTES, baseOffsetOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
@@ -73,6 +73,7 @@ const HEADER_PREFIX = '__dlq.errors.'
 const CONSENT = 'errors.deadletterqueue.group.enable'
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
+const COPIES = 'errors.deadletterqueue.copy.record.enable'
 const READ_BYTES = 16 << 10
 const BATCH_BYTES_MAX = 1 << 20
 /** The number of records that one turn of the event loop reads, or writes. */
@@ -129,10 +130,11 @@ export class DeadLetters {
     }
     this.#refused.set(source, copies ? refused : new Map())
     const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
+    const unreadable: KafkaError[] = []
     let batch: Letter[] = []
     let bytes = 0
     for await (const record of copies
-      ? this.#recordsOf(source.partition, wanted, loads)
+      ? this.#recordsOf(source.partition, wanted, loads, unreadable)
       : offsetsOnly(wanted)) {
       const letter = letterOf(source, wanted.get(record.offset)!, record)
       // A letter that the topic would refuse must not keep the others back.
@@ -149,6 +151,7 @@ export class DeadLetters {
       bytes += letter.bytes
     }
     await this.#send(source, batch, copies)
+    if (unreadable[0]) throw unreadable[0]
     for (const [offset, shape] of refused)
       refuse(
         `the dead letter for offset ${offset} requires ${findMissingSetting(shape, rules)} in ${topic.name}`,
@@ -231,6 +234,7 @@ export class DeadLetters {
     partition: Partition,
     wanted: ReadonlyMap<number, unknown>,
     loads: Promise<void>[],
+    unreadable: KafkaError[],
   ): AsyncIterable<Original> {
     const left = new Set(wanted.keys())
     let readEnd = 0
@@ -240,21 +244,35 @@ export class DeadLetters {
         const { batches, nextOffset, loading } = await readLogBatches(partition, offset, READ_BYTES)
         if (loading) return void loads.push(loading)
         readEnd = nextOffset
-        for await (const record of this.#recordsIn(batches, partition, left)) yield record
+        for await (const record of this.#recordsIn(batches, partition, left, unreadable)) yield record
       }
       if (left.delete(offset)) yield { offset }
     }
   }
 
-  /** Yields the records of some batches that are in `left`, and deletes them there. */
+  /**
+   * Yields the records of some batches that are in `left`, and deletes them there. A batch that cannot be
+   * decompressed must not keep the others back: its records stay without letters.
+   */
   async *#recordsIn(
     batches: readonly Buffer[],
     { log }: Partition,
     left: Set<number>,
+    unreadable: KafkaError[],
   ): AsyncIterable<Original> {
     let seen = TURN_RECORDS
     for (const bytes of batches) {
-      const batch = await log.decompressor.open(bytes, 0, opened => opened)
+      let batch: OpenBatch
+      try {
+        batch = await log.decompressor.open(bytes, 0, opened => opened)
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error
+        const [first, last, size] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0), left.size]
+        for (const offset of left) if (offset >= first && offset <= last) left.delete(offset)
+        const text = `the batch at offset ${first} cannot be copied (${error.message}): set ${COPIES}=false`
+        if (left.size < size) unreadable.push(new KafkaError(error.error, text))
+        continue
+      }
       const { cursor } = batch
       for (let i = 0; i < batch.count; i++) {
         if (seen >= TURN_RECORDS) {
