@@ -4,7 +4,7 @@
  * because their recordings depend on it.
  */
 import { join } from 'node:path'
-import { log4j } from '../test/support/harness/kafka-jars.ts'
+import { log4j, log4jArtifacts } from '../test/support/harness/kafka-jars.ts'
 import { ensureJars, type JarSet, jarFolder, jarPath } from '../test/support/harness/maven-jars.ts'
 
 export const kafkaVersion = process.env.KAFKA_VERSION || '4.4.0'
@@ -14,8 +14,7 @@ const jars: JarSet = {
   artifacts: [
     `org.apache.kafka:kafka_2.13:${kafkaVersion}`,
     `org.apache.kafka:kafka-tools:${kafkaVersion}`,
-    'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1',
-    'org.apache.logging.log4j:log4j-core:2.26.1',
+    ...log4jArtifacts,
   ],
   files: { 'broker.yaml': log4j('SYSTEM_OUT', 'INFO'), 'tool.yaml': log4j('SYSTEM_ERR', 'WARN') },
 }

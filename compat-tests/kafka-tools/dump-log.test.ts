@@ -7,15 +7,12 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
-import { toolArguments } from '../../test/support/harness/kafka-jars.ts'
-import { run } from '../../test/support/harness/process.ts'
+import { kafkaTool } from '../../test/support/harness/kafka-jars.ts'
 import { compressions, connectClient, consume, createTopic, withProducer } from '../kafkajs/client.ts'
 import { suite } from '../support/scenario.ts'
 import { warmUp } from '../support/warm-up.ts'
 
 const timeoutMs = 240_000
-/** Without these options, Java warns about the libraries of the codecs. */
-const NATIVE_CODECS = ['--enable-native-access=ALL-UNNAMED', '--sun-misc-unsafe-memory-access=allow']
 
 async function filesOf(folder: string, ending: string): Promise<string[]> {
   const names = (await readdir(folder)).filter(name => name.endsWith(ending)).sort()
@@ -30,8 +27,7 @@ const everyLaterSegment = /Non-consecutive offsets in \S+\n\s*-1 is followed by 
 
 async function dump(files: readonly string[], ...args: string[]): Promise<string[]> {
   if (files.length === 0) return []
-  const tool = toolArguments('kafka-dump-log', ['--files', files.join(','), ...args])
-  const { code, stdout, stderr } = await run('java', [...NATIVE_CODECS, ...tool])
+  const { code, stdout, stderr } = await kafkaTool('kafka-dump-log', ['--files', files.join(','), ...args])
   const complaints = /mismatch|corrupt|invalid|exception|not found|non-consecutive|out of order|error/i
   expect({ code, stderr: stderr.replaceAll(everyLaterSegment, '').trim() }).toEqual({ code: 0, stderr: '' })
   expect(stdout.split('\n').filter(line => complaints.test(line) && !line.startsWith('|'))).toEqual([])

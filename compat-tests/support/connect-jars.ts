@@ -4,6 +4,7 @@ import {
   ensureKafkaJars,
   javaArguments,
   kafkaVersion,
+  log4jArtifacts,
 } from '../../test/support/harness/kafka-jars.ts'
 import { ensureJars, type JarSet, jarPath } from '../../test/support/harness/maven-jars.ts'
 
@@ -11,8 +12,7 @@ const connect: JarSet = {
   name: `kafka-connect-${kafkaVersion}`,
   artifacts: [
     ...['runtime', 'file', 'mirror'].map(part => `org.apache.kafka:connect-${part}:${kafkaVersion}`),
-    'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1',
-    'org.apache.logging.log4j:log4j-core:2.26.1',
+    ...log4jArtifacts,
   ],
 }
 

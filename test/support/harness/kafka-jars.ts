@@ -8,6 +8,10 @@ import { type Finished, type RunOptions, run } from './process.ts'
 
 export const kafkaVersion = '4.4.0'
 
+export const log4jArtifacts = ['slf4j-impl', 'core'].map(
+  part => `org.apache.logging.log4j:log4j-${part}:2.26.1`,
+)
+
 export const log4j = (target: 'SYSTEM_OUT' | 'SYSTEM_ERR', level: string) => `Configuration:
   status: ERROR
   Appenders: { Console: { name: OUT, target: ${target}, PatternLayout: { pattern: "[%d] %p %m (%c)%n" } } }
@@ -19,8 +23,7 @@ const kafka: JarSet = {
   artifacts: [
     `org.apache.kafka:kafka_2.13:${kafkaVersion}`,
     `org.apache.kafka:kafka-tools:${kafkaVersion}`,
-    'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1',
-    'org.apache.logging.log4j:log4j-core:2.26.1',
+    ...log4jArtifacts,
   ],
   files: { 'tools-log4j2.yaml': log4j('SYSTEM_ERR', 'WARN') },
 }
@@ -38,10 +41,14 @@ const frugalJvm = ['-Xmx256m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-
  */
 const utf8 = ['-Dfile.encoding=UTF-8', '-Dstdout.encoding=UTF-8']
 
+/** Without these options, Java warns about the libraries of the codecs. */
+const nativeCodecs = ['--enable-native-access=ALL-UNNAMED', '--sun-misc-unsafe-memory-access=allow']
+
 /** Returns the arguments of `java` that run a class on Kafka's class path. */
 export function javaArguments(mainClass: string, args: readonly string[], extraClasspath = ''): string[] {
   const path = extraClasspath ? `${classpath}:${extraClasspath}` : classpath
-  return [...frugalJvm, ...utf8, `-Dlog4j2.configurationFile=${quietLog4j}`, '-cp', path, mainClass, ...args]
+  const options = [...frugalJvm, ...utf8, ...nativeCodecs, `-Dlog4j2.configurationFile=${quietLog4j}`]
+  return [...options, '-cp', path, mainClass, ...args]
 }
 
 /** Main class of each tool. Apache Kafka's script `bin/TOOL.sh` runs the same class. */
