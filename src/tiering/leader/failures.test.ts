@@ -12,9 +12,10 @@ import { TIERED, TierFixture } from '../../../test/support/fixtures/tier-fixture
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { proposeTiersMethod } from '../../cluster/partitions/tier-records.ts'
+import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
-import { buildBatch } from '../../protocol/record.ts'
+import { buildBatch, withRecords } from '../../protocol/record.ts'
 
 const THREE = { brokers: 3 }
 const PLACE = { topic: 't', partition: 0 }
@@ -439,3 +440,15 @@ test.each(damages)(
       await cluster.until(() => fixture.replicas('t')[0]?.log.startOffset === 6, 900_000)
     }),
 )
+
+test('a search by time that meets an undecodable batch in the bucket does not ask the client to retry', () =>
+  TierFixture.play(async fixture => {
+    await begin(fixture)
+    const timestamp = fixture.cluster.client.clock.wall() + 1
+    const batch = buildBatch([{ value: 'second', timestamp }])
+    await fixture.leader('t').appendOwn(withRecords(batch, Compression.zstd, Buffer.alloc(20)))
+    await fixture.untilRemote('t')
+    await expect(fixture.leader('t').offsetAt(timestamp, 0)).rejects.toMatchObject({
+      error: 'INVALID_RECORD',
+    })
+  }))

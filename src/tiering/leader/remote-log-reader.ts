@@ -276,7 +276,7 @@ export class RemoteLogReader implements RemoteReader {
       return new KafkaError('NOT_LEADER_OR_FOLLOWER', `${log.folder} is closed`)
     // Without a controller, a new leader cannot catch up. Consumers give up on REQUEST_TIMED_OUT in a fetch.
     if (error instanceof KafkaError)
-      return error.error === 'KAFKA_STORAGE_ERROR'
+      return error.error === 'KAFKA_STORAGE_ERROR' || error.error === 'INVALID_RECORD'
         ? error
         : new KafkaError('OFFSET_NOT_AVAILABLE', error.message)
     const isOutage = error instanceof ObjectStoreError && !isObjectMissing(error)
