@@ -67,8 +67,12 @@ const requests: typeof rightRequests = {
   }),
 }
 
+/** These are slow, and run last. Other answers depend on members of share groups, which expire after 45 s. */
+const isLast = ({ api }: KafkaHandler) => api.name === 'ShareFetch' || api.name === 'ShareAcknowledge'
+
 suite('odd values', scenario => {
-  for (const handler of handlers.filter(({ api }) => requests[api.name])) {
+  const asked = handlers.filter(({ api }) => requests[api.name])
+  for (const handler of asked.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))) {
     scenario(handler.api.name, fixture => askAll(fixture, handler), { timeoutMs: 120_000 })
   }
 })

@@ -21,7 +21,7 @@ import {
 import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
 import { until } from '../../test/support/harness/process.ts'
-import { type Body, Caller } from '../support/answers.ts'
+import { type Body, Caller, outline } from '../support/answers.ts'
 import type { Scene } from '../support/scenario.ts'
 
 /**
@@ -261,10 +261,12 @@ export async function setStage(fixture: Scene): Promise<Stage> {
     topics: [{ name: topic, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
   })
   const topicId = await until('the topic to have a leader', () => findTopicId(caller, topic))
-  await caller.ask(Produce, 9, {
-    acks: -1,
-    timeoutMs: 10_000,
-    topicData: [{ name: topic, partitionData: [{ index: 0, records: batch() }] }],
+  // Apache Kafka names a leader before that one accepts records.
+  await until('the first records', async () => {
+    const topicData = [{ name: topic, partitionData: [{ index: 0, records: batch() }] }]
+    return (
+      outline(Produce, 9, await caller.ask(Produce, 9, { acks: -1, timeoutMs: 10_000, topicData })) === '0'
+    )
   })
   await until('producer ids', async () => {
     const given = await caller.ask(InitProducerId, 1, { transactionalId: null, transactionTimeoutMs: 60_000 })
