@@ -26,7 +26,7 @@ import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
-import { DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
+import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { Users } from '../authentication/users.ts'
 import { readLogBatches } from '../fetching/log-batches.ts'
@@ -73,7 +73,6 @@ const HEADER_PREFIX = '__dlq.errors.'
 const CONSENT = 'errors.deadletterqueue.group.enable'
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
-const COPIES = 'errors.deadletterqueue.copy.record.enable'
 const READ_BYTES = 16 << 10
 const BATCH_BYTES_MAX = 1 << 20
 /** The number of records that one turn of the event loop reads, or writes. */
@@ -269,7 +268,8 @@ export class DeadLetters {
         if (!(error instanceof KafkaError)) throw error
         const [first, last, size] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0), left.size]
         for (const offset of left) if (offset >= first && offset <= last) left.delete(offset)
-        const text = `the batch at offset ${first} cannot be copied (${error.message}): set ${COPIES}=false`
+        const remedy = `set ${DEAD_LETTER_COPIES}=false`
+        const text = `the batch at offset ${first} cannot be copied (${error.message}): ${remedy}`
         if (left.size < size) unreadable.push(new KafkaError(error.error, text))
         continue
       }
