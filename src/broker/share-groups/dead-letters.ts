@@ -54,6 +54,12 @@ export interface DeadLetterSource {
 /** The parts of a record that its letter has. */
 type Original = Omit<RecordInput, 'timestamp'> & { readonly offset: number }
 
+/** Stands for a record whose batch cannot be decompressed. */
+interface Unreadable {
+  readonly offset: number
+  readonly problem: string
+}
+
 interface Shape {
   readonly bytes: number
   readonly hasKey: boolean
@@ -89,8 +95,8 @@ export class DeadLetters {
   readonly #options: DeadLetterOptions
   /** A copy can need a whole decompressed batch in memory. */
   readonly #copying = new Semaphore(COPYING_AT_ONCE)
-  /** The shapes of the copies that their topic would refuse, by offset. A retry need not read them again. */
-  readonly #refused = new WeakMap<DeadLetterSource, Map<number, Shape>>()
+  /** The records that cannot be copied to their topic, by offset. A retry need not read them again. */
+  readonly #refused = new WeakMap<DeadLetterSource, Map<number, Shape | Unreadable>>()
 
   constructor(options: DeadLetterOptions) {
     this.#options = options
@@ -121,22 +127,25 @@ export class DeadLetters {
     const topic = await this.#requireTopic(source, copies)
     const rules = this.#rulesOf(topic)
     const known = copies ? this.#refused.get(source) : undefined
-    const [refused, wanted] = [new Map<number, Shape>(), new Map<number, InFlightState>()]
+    const [refused, wanted] = [new Map<number, Shape | Unreadable>(), new Map<number, InFlightState>()]
     for (const [offset, status] of offsetsOf(ranges)) {
-      const shape = known?.get(offset)
-      if (shape && findMissingSetting(shape, rules)) refused.set(offset, shape)
+      const cause = known?.get(offset)
+      if (cause && ('problem' in cause || findMissingSetting(cause, rules))) refused.set(offset, cause)
       else if (wanted.set(offset, status).size === PASS_OFFSETS) break
     }
     this.#refused.set(source, copies ? refused : new Map())
     const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
-    const unreadable: KafkaError[] = []
     let batch: Letter[] = []
     let bytes = 0
     for await (const record of copies
-      ? this.#recordsOf(source.partition, wanted, loads, unreadable)
+      ? this.#recordsOf(source.partition, wanted, loads)
       : offsetsOnly(wanted)) {
+      // A letter that cannot be written must not keep the others back.
+      if ('problem' in record) {
+        refused.set(record.offset, record)
+        continue
+      }
       const letter = letterOf(source, wanted.get(record.offset)!, record)
-      // A letter that the topic would refuse must not keep the others back.
       if (findMissingSetting(letter, rules)) {
         refused.set(record.offset, { bytes: letter.bytes, hasKey: letter.hasKey })
         continue
@@ -150,10 +159,11 @@ export class DeadLetters {
       bytes += letter.bytes
     }
     await this.#send(source, batch, copies)
-    if (unreadable[0]) throw unreadable[0]
-    for (const [offset, shape] of refused)
+    for (const [offset, cause] of refused)
       refuse(
-        `the dead letter for offset ${offset} requires ${findMissingSetting(shape, rules)} in ${topic.name}`,
+        'problem' in cause
+          ? cause.problem
+          : `the dead letter for offset ${offset} requires ${findMissingSetting(cause, rules)} in ${topic.name}`,
       )
   }
 
@@ -233,8 +243,7 @@ export class DeadLetters {
     partition: Partition,
     wanted: ReadonlyMap<number, unknown>,
     loads: Promise<void>[],
-    unreadable: KafkaError[],
-  ): AsyncIterable<Original> {
+  ): AsyncIterable<Original | Unreadable> {
     const left = new Set(wanted.keys())
     let readEnd = 0
     // The loop does not visit the offsets that are deleted on the way.
@@ -243,22 +252,18 @@ export class DeadLetters {
         const { batches, nextOffset, loading } = await readLogBatches(partition, offset, READ_BYTES)
         if (loading) return void loads.push(loading)
         readEnd = nextOffset
-        for await (const record of this.#recordsIn(batches, partition, left, unreadable)) yield record
+        yield* this.#recordsIn(batches, partition, left)
       }
       if (left.delete(offset)) yield { offset }
     }
   }
 
-  /**
-   * Yields the records of some batches that are in `left`, and deletes them there. A batch that cannot be
-   * decompressed must not keep the others back: its records stay without letters.
-   */
+  /** Yields the records of some batches that are in `left`, and deletes them there. */
   async *#recordsIn(
     batches: readonly Buffer[],
     { log }: Partition,
     left: Set<number>,
-    unreadable: KafkaError[],
-  ): AsyncIterable<Original> {
+  ): AsyncIterable<Original | Unreadable> {
     let seen = TURN_RECORDS
     for (const bytes of batches) {
       let batch: OpenBatch
@@ -266,11 +271,11 @@ export class DeadLetters {
         batch = await log.decompressor.open(bytes, 0, opened => opened)
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error
-        const [first, last, size] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0), left.size]
-        for (const offset of left) if (offset >= first && offset <= last) left.delete(offset)
+        const [first, last] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0)]
         const remedy = `set ${DEAD_LETTER_COPIES}=false`
-        const text = `the batch at offset ${first} cannot be copied (${error.message}): ${remedy}`
-        if (left.size < size) unreadable.push(new KafkaError(error.error, text))
+        const problem = `the batch at offset ${first} cannot be copied (${error.message}): ${remedy}`
+        for (const offset of left)
+          if (offset >= first && offset <= last && left.delete(offset)) yield { offset, problem }
         continue
       }
       const { cursor } = batch
