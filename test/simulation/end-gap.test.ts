@@ -11,6 +11,7 @@ import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
+import { QueueFixture } from '../support/fixtures/queue-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
@@ -24,15 +25,18 @@ async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<
   await cluster.brokers.get(3)!.close()
   await cluster.produce('t', ['removed'])
   await cluster.pause(3_000)
-  for (const nodeId of replicas.filter(id => id !== 3)) {
-    const { log } = partitionOn(cluster, nodeId)!
-    const [directory] = cluster.brokers.get(nodeId)!.context.directories
-    await log.rollEarly()
-    await directory!.checkpoint()
-    const options = { pause: () => undefined, isStopped: () => false }
-    const rewriter = new SegmentRewriter(log, directory!.environment, options)
-    await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([0]), keep: batch => batch })
-  }
+  for (const nodeId of replicas.filter(id => id !== 3)) await keepFirstBatch(cluster, nodeId, 't')
+}
+
+async function keepFirstBatch(cluster: SimulatedCluster, nodeId: number, topic: string): Promise<void> {
+  const { context } = cluster.brokers.get(nodeId)!
+  const { log } = context.cluster.partitions.require(topic, 0)
+  const [directory] = context.directories
+  await log.rollEarly()
+  await directory!.checkpoint()
+  const options = { pause: () => undefined, isStopped: () => false }
+  const rewriter = new SegmentRewriter(log, directory!.environment, options)
+  await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([0]), keep: batch => batch })
 }
 
 /** Empties the guard of the first segment on broker 1, and starts all brokers. */
@@ -95,6 +99,20 @@ test.each(['read-uncommitted', 'read-committed'] as const)('a %s consumer reache
     })()
     await Promise.all([consuming, cluster.until(() => isAtEnd, 5_000)])
     expect(values).toEqual(['kept'])
+  }),
+)
+
+test.each(['read_uncommitted', 'read_committed'])('a %s share group reaches the end', isolation =>
+  QueueFixture.play({ group: { 'share.isolation.level': isolation } }, async fixture => {
+    await fixture.produce(1)
+    await fixture.produce(1)
+    await fixture.cluster.pause(3_000)
+    await keepFirstBatch(fixture.cluster, 1, 'jobs')
+    const worker = await fixture.worker('a')
+    expect(await worker.fetch()).toBe('0')
+    await worker.send('accept', 0)
+    expect(await worker.fetch(100, 500)).toBe('')
+    expect(await fixture.offsets()).toEqual(['from 2, lag 0'])
   }),
 )
 
