@@ -8,8 +8,10 @@ import { alterConfigs } from '../../client/admin/configs.ts'
 import { deleteUser, revokeUsers, setCredential } from '../../client/admin/users.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
-import { Compression } from '../../protocol/compression.ts'
+import { Compression, compress } from '../../protocol/compression.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, withRecords } from '../../protocol/record.ts'
+import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
 
 const NAME = 'errors.deadletterqueue.topic.name'
@@ -313,4 +315,43 @@ test('a batch that cannot be decompressed keeps back only its own letters, until
     expect(open).not.toHaveBeenCalled()
     await fixture.configure({ 'errors.deadletterqueue.copy.record.enable': false })
     expect(await lettersIn(fixture)).toEqual([0, 2, 1])
+  }))
+
+test('a batch with too few records keeps back only the missing ones', () =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], CONSENT)
+    const oneRecord = buildBatch([{ value: 'job' }]).subarray(BATCH_HEADER_BYTES)
+    const twoRecords = buildBatch([{ value: 'job' }, { value: 'job' }])
+    const cut = withRecords(twoRecords, Compression.zstd, compress(Compression.zstd, oneRecord))
+    await fixture.leader.context.cluster.partitions.require('jobs', 0).appendOwn(cut)
+    await fixture.produce(1)
+    await rejectAll(fixture, 2)
+    expect(await lettersIn(fixture)).toEqual([0, 2])
+  }))
+
+test.each([
+  ['unreadable', withRecords(buildBatch([{ value: 'job' }]), Compression.zstd, Buffer.alloc(20))],
+  ['too large', buildBatch([{ value: Buffer.alloc(2_000) }])],
+])('a record that is %s gets a letter without a copy once it is deleted', (_, batch) =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], { ...CONSENT, 'max.message.bytes': 1_000 })
+    const partition = fixture.leader.context.cluster.partitions.require('jobs', 0)
+    await partition.appendOwn(batch)
+    await rejectAll(fixture, 0)
+    expect(await lettersIn(fixture)).toEqual([])
+    await partition.deleteRecordsBefore(1)
+    expect(await lettersIn(fixture)).toEqual([0])
+  }),
+)
+
+test('a letter is written some minutes after its codec has failed once', () =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], CONSENT)
+    await fixture.produce(1)
+    const { decompressor } = fixture.leader.context.cluster.partitions.require('jobs', 0).log
+    vi.spyOn(decompressor, 'open').mockRejectedValueOnce(new KafkaError('INVALID_RECORD', 'out of memory'))
+    await rejectAll(fixture, 0)
+    expect(await lettersIn(fixture)).toEqual([])
+    await fixture.cluster.pause(5 * 60_000)
+    expect(await lettersIn(fixture)).toEqual([0])
   }))

@@ -54,7 +54,7 @@ export interface DeadLetterSource {
 /** The parts of a record that its letter has. */
 type Original = Omit<RecordInput, 'timestamp'> & { readonly offset: number }
 
-/** Stands for a record whose batch cannot be decompressed. */
+/** Stands for a record whose batch cannot be decoded. */
 interface Unreadable {
   readonly offset: number
   readonly problem: string
@@ -68,6 +68,12 @@ interface Shape {
 interface Letter extends Shape {
   readonly record: RecordInput
   readonly sourceOffset: number
+}
+
+/** The records that cannot be copied to their topic, by offset. A retry need not read them again. */
+interface Refusals {
+  readonly causes: Map<number, Shape | Unreadable>
+  readonly expiresAt: number
 }
 
 interface TopicRules {
@@ -89,14 +95,15 @@ const HEADERS_PER_RECORD = 16
 const PASS_OFFSETS = 20_000
 const DECODED_HEADERS_MAX = 100
 const COPYING_AT_ONCE = 8
+/** A refusal can end unnoticed: compaction removes the record, or a codec only lacked memory. */
+const REFUSALS_MS = 5 * 60_000
 const ALL_REPLICAS = -1
 
 export class DeadLetters {
   readonly #options: DeadLetterOptions
   /** A copy can need a whole decompressed batch in memory. */
   readonly #copying = new Semaphore(COPYING_AT_ONCE)
-  /** The records that cannot be copied to their topic, by offset. A retry need not read them again. */
-  readonly #refused = new WeakMap<DeadLetterSource, Map<number, Shape | Unreadable>>()
+  readonly #refusals = new WeakMap<DeadLetterSource, Refusals>()
 
   constructor(options: DeadLetterOptions) {
     this.#options = options
@@ -126,14 +133,14 @@ export class DeadLetters {
     const copies = loads !== undefined
     const topic = await this.#requireTopic(source, copies)
     const rules = this.#rulesOf(topic)
-    const known = copies ? this.#refused.get(source) : undefined
+    const known = this.#refusalsOf(source, copies)
     const [refused, wanted] = [new Map<number, Shape | Unreadable>(), new Map<number, InFlightState>()]
     for (const [offset, status] of offsetsOf(ranges)) {
-      const cause = known?.get(offset)
+      const cause = offset < source.partition.logStartOffset ? undefined : known.causes.get(offset)
       if (cause && ('problem' in cause || findMissingSetting(cause, rules))) refused.set(offset, cause)
       else if (wanted.set(offset, status).size === PASS_OFFSETS) break
     }
-    this.#refused.set(source, copies ? refused : new Map())
+    this.#refusals.set(source, { ...known, causes: copies ? refused : new Map() })
     const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
     let batch: Letter[] = []
     let bytes = 0
@@ -165,6 +172,12 @@ export class DeadLetters {
           ? cause.problem
           : `the dead letter for offset ${offset} requires ${findMissingSetting(cause, rules)} in ${topic.name}`,
       )
+  }
+
+  #refusalsOf(source: DeadLetterSource, copies: boolean): Refusals {
+    const now = this.#options.clock.mono()
+    const known = copies ? this.#refusals.get(source) : undefined
+    return known && now < known.expiresAt ? known : { causes: new Map(), expiresAt: now + REFUSALS_MS }
   }
 
   #rulesOf({ name }: TopicImage): TopicRules {
@@ -266,9 +279,21 @@ export class DeadLetters {
   ): AsyncIterable<Original | Unreadable> {
     let seen = TURN_RECORDS
     for (const bytes of batches) {
-      let batch: OpenBatch
       try {
-        batch = await log.decompressor.open(bytes, 0, opened => opened)
+        const batch = await log.decompressor.open(bytes, 0, opened => opened)
+        const { cursor } = batch
+        for (let i = 0; i < batch.count; i++) {
+          if (seen >= TURN_RECORDS) {
+            await nextTurn(this.#options.clock)
+            seen = 0
+          }
+          cursor.next()
+          seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
+          if (!left.has(batch.baseOffset + cursor.offsetDelta)) continue
+          const original = originalOf(batch)
+          left.delete(original.offset)
+          yield original
+        }
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error
         const [first, last] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0)]
@@ -276,27 +301,6 @@ export class DeadLetters {
         const problem = `the batch at offset ${first} cannot be copied (${error.message}): ${remedy}`
         for (const offset of left)
           if (offset >= first && offset <= last && left.delete(offset)) yield { offset, problem }
-        continue
-      }
-      const { cursor } = batch
-      for (let i = 0; i < batch.count; i++) {
-        if (seen >= TURN_RECORDS) {
-          await nextTurn(this.#options.clock)
-          seen = 0
-        }
-        cursor.next()
-        seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
-        if (!left.delete(batch.baseOffset + cursor.offsetDelta)) continue
-        const { offset, key, value, encodedHeaders } = currentInput(batch)
-        if (cursor.headerCount > DECODED_HEADERS_MAX) yield { offset, key, value, encodedHeaders }
-        // A record that was a dead letter itself has the headers of that one.
-        else
-          yield {
-            offset,
-            key,
-            value,
-            headers: cursor.headers.filter(one => !`${one.key}`.startsWith(HEADER_PREFIX)),
-          }
       }
     }
   }
@@ -309,6 +313,15 @@ function* offsetsOf(ranges: readonly InFlightRange[]): Generator<[number, InFlig
 
 function offsetsOnly(wanted: ReadonlyMap<number, unknown>): Iterable<Original> {
   return wanted.keys().map(offset => ({ offset }))
+}
+
+function originalOf(batch: OpenBatch): Original {
+  const { cursor } = batch
+  const { offset, key, value, encodedHeaders } = currentInput(batch)
+  if (cursor.headerCount > DECODED_HEADERS_MAX) return { offset, key, value, encodedHeaders }
+  // A record that was a dead letter itself has the headers of that one.
+  const headers = cursor.headers.filter(one => !`${one.key}`.startsWith(HEADER_PREFIX))
+  return { offset, key, value, headers }
 }
 
 function letterOf(
