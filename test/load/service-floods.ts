@@ -1,5 +1,6 @@
 /** The requests with which clients flood each service: small and large ones, reads and writes. */
 
+import { Semaphore } from '../../src/base/semaphore.ts'
 import { NbdClient } from '../support/clients/nbd-client.ts'
 import { NfsClient } from '../support/clients/nfs-client.ts'
 import { consolePaths } from '../support/clients/onlooker.ts'
@@ -19,6 +20,9 @@ export const FLOODED_TOPIC = 'flooded'
 const SMALL = Buffer.alloc(4_096, 'small ')
 const LARGE = Buffer.alloc(256 << 10, 'large ')
 const VOLUME_BYTES = 16 << 20
+const CLOSED_BY_PEER = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']
+/** The console's port has room for 100 connections, and each request takes one. */
+const consoleConnections = new Semaphore(80)
 
 /** Each sixteenth request is large. */
 const bytesOf = (number: number) => (number % 16 === 0 ? LARGE : SMALL)
@@ -41,18 +45,17 @@ export const floods: Record<string, (stage: Stage, node: ClusterNode, name: stri
     ]),
   // This port has no HTTP/2, so each request that is under way has a connection. The port closes old ones to
   // make room, and `fetch` shares them with the test's own requests. So none may outlive the flood.
-  'the console': async (_, { httpPort }) => {
-    const paths = consolePaths(FLOODED_TOPIC)
-    const closing = new AbortController()
-    const send = async (number: number) => {
-      const url = `http://${host}:${httpPort}${paths[number % paths.length]}`
-      const response = await fetch(url, { signal: closing.signal })
-      const body = await response.text()
-      if (!response.ok) throw new Error(`${response.status} ${body}`)
+  async 'the console'(_, node) {
+    const { send, close } = await openConsole(node)
+    return { send: number => consoleConnections.run(() => send(number)), close }
+  },
+  async 'connections to the console'(_, node) {
+    const { send, close } = await openConsole(node)
+    // A full port evicts its oldest connections. Whether a response comes first is a race.
+    const allowEviction = (error: Error & { cause?: { code?: string } }) => {
+      if (!CLOSED_BY_PEER.includes(error.cause?.code ?? '')) throw error
     }
-    // The first request for a page loads its code and opens its service, which would take most of the flood.
-    for (const number of paths.keys()) await send(number).catch(() => {})
-    return { send, close: () => closing.abort() }
+    return { send: number => send(number).catch(allowEviction), close }
   },
   'the key-value store': async (stage, node, name) =>
     overHttp(stage, node, node.storePort!, number => {
@@ -91,6 +94,20 @@ export const floods: Record<string, (stage: Stage, node: ClusterNode, name: stri
     }
     return { send, close: () => client.close() }
   },
+}
+
+async function openConsole({ httpPort }: ClusterNode): Promise<Flooder> {
+  const paths = consolePaths(FLOODED_TOPIC)
+  const closing = new AbortController()
+  const send = async (number: number) => {
+    const url = `http://${host}:${httpPort}${paths[number % paths.length]}`
+    const response = await fetch(url, { signal: closing.signal })
+    const body = await response.text()
+    if (!response.ok) throw new Error(`${response.status} ${body}`)
+  }
+  // The first request for a page loads its code and opens its service, which would take most of the flood.
+  for (const number of paths.keys()) await send(number).catch(() => {})
+  return { send, close: () => closing.abort() }
 }
 
 function overHttp(
