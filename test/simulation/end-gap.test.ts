@@ -8,9 +8,11 @@ import { replaceFile } from '../../src/base/disk.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { readLogBatches } from '../../src/broker/fetching/log-batches.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
+import { IsolationLevel } from '../../src/cluster/partitions/partition.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { QueueFixture } from '../support/fixtures/queue-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
@@ -25,10 +27,11 @@ async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<
   await cluster.brokers.get(3)!.close()
   await cluster.produce('t', ['removed'])
   await cluster.pause(3_000)
-  for (const nodeId of replicas.filter(id => id !== 3)) await keepFirstBatch(cluster, nodeId, 't')
+  for (const nodeId of replicas.filter(id => id !== 3)) await keepBatches(cluster, nodeId, 't', [0])
 }
 
-async function keepFirstBatch(cluster: SimulatedCluster, nodeId: number, topic: string): Promise<void> {
+/** Closes the first segment, and removes all its batches except those at some offsets. */
+async function keepBatches(cluster: SimulatedCluster, nodeId: number, topic: string, offsets: number[]) {
   const { context } = cluster.brokers.get(nodeId)!
   const { log } = context.cluster.partitions.require(topic, 0)
   const [directory] = context.directories
@@ -36,7 +39,7 @@ async function keepFirstBatch(cluster: SimulatedCluster, nodeId: number, topic: 
   await directory!.checkpoint()
   const options = { pause: () => undefined, isStopped: () => false }
   const rewriter = new SegmentRewriter(log, directory!.environment, options)
-  await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([0]), keep: batch => batch })
+  await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt(offsets), keep: batch => batch })
 }
 
 /** Empties the guard of the first segment on broker 1, and starts all brokers. */
@@ -107,7 +110,7 @@ test.each(['read_uncommitted', 'read_committed'])('a %s share group reaches the 
     await fixture.produce(1)
     await fixture.produce(1)
     await fixture.cluster.pause(3_000)
-    await keepFirstBatch(fixture.cluster, 1, 'jobs')
+    await keepBatches(fixture.cluster, 1, 'jobs', [0])
     const worker = await fixture.worker('a')
     expect(await worker.fetch()).toBe('0')
     await worker.send('accept', 0)
@@ -115,6 +118,24 @@ test.each(['read_uncommitted', 'read_committed'])('a %s share group reaches the 
     expect(await fixture.offsets()).toEqual(['from 2, lag 0'])
   }),
 )
+
+test('a read of committed records passes a gap up to an open transaction, and no further', () =>
+  SimulatedCluster.playOn({ brokers: 1 }, async cluster => {
+    await cluster.createTopic('t', [[1]])
+    for (const value of ['kept', 'removed']) await cluster.produce('t', [value])
+    const producer = new TransactionalClient(cluster.client, {
+      transactionalId: 'a',
+      protocol: 'new',
+      transactionTimeoutMs: 600_000,
+      requestTimeoutMs: 5_000,
+    })
+    await producer.start()
+    await producer.send({ topic: 't', partition: 0 }, [Buffer.from('open')])
+    await cluster.pause(3_000)
+    await keepBatches(cluster, 1, 't', [0, 2])
+    const read = await partitionOn(cluster, 1)!.read(1, 1_000, IsolationLevel.READ_COMMITTED, true)
+    expect(read).toMatchObject({ bytes: 0, nextOffset: 2 })
+  }))
 
 test('the broker passes the gap when it looks for the record of a dead letter', () =>
   SimulatedCluster.playOn({ brokers: 3 }, async cluster => {

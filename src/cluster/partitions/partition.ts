@@ -29,7 +29,7 @@ import {
 import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { buildEndTransactionMarker, type TransactionEnd } from '../../protocol/record-control.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import { isEndGap } from '../../storage/log/end-gap.ts'
+import { isEndGap, isInnerGap } from '../../storage/log/end-gap.ts'
 import type { EpochEnd } from '../../storage/log/leader-epochs.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
@@ -572,7 +572,9 @@ export class Partition {
     const from = empty.nextOffset
     if (from < (this.tier?.localStart ?? log.startOffset) || from >= limit) return empty
     const isCompacted = limit <= Math.min(log.cleanedTo, log.committedEnd)
-    return isCompacted || (await isEndGap(log, from, limit)) ? { ...empty, nextOffset: limit } : empty
+    // An open transaction can put the limit anywhere in a segment.
+    const isGap = isCompacted || (await isEndGap(log, from, limit)) || (await isInnerGap(log, from, limit))
+    return isGap ? { ...empty, nextOffset: limit } : empty
   }
 
   /** Returns whether a read from this offset needs no disk access. */

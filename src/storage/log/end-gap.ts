@@ -3,7 +3,8 @@
  * 1.0.0-rc.1. Whoever waits for the end of such a log must pass the gap, because nothing else may close it.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import type { ReadableLog } from './log-reader.ts'
+import { baseOffsetOf } from '../../protocol/record-batch.ts'
+import { type ReadableLog, readLog } from './log-reader.ts'
 import { findSegmentAt, segmentsFrom } from './segment-search.ts'
 
 /**
@@ -24,4 +25,13 @@ export async function isEndGap(log: ReadableLog, from: number, to: number): Prom
       )
   }
   return true
+}
+
+/** Returns whether a gap ends before the log does: the first batch from `from` on begins at `to` or later. */
+export async function isInnerGap(log: ReadableLog, from: number, to: number): Promise<boolean> {
+  if (to >= log.committedEnd) return false
+  const { parts, refs } = await readLog(log, from, 1, log.committedEnd, true)
+  const isGap = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
+  for (const ref of refs) ref.release()
+  return isGap
 }
