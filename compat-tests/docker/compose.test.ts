@@ -95,84 +95,87 @@ async function metricsPages(network: string): Promise<unknown> {
   return JSON.parse(await docker(['run', '--rm', '--network', network, image, 'node', '-e', program]))
 }
 
+describeDocker('our Compose files', () => {
+  // The older generation refuses a file with a `name`.
+  const command = generations.find(([program]) => program === 'docker') ?? []
+  const withOurFile = test.skipIf(command.length === 0)
+
+  withOurFile(
+    'one broker can be reached from this machine and from other containers of the project',
+    async () => {
+      const [port, httpPort, kvPort] = [await freePort(), await freePort(), await freePort()]
+      const schemasPort = await freePort()
+      const project = `loggerhead-compat-${process.pid}`
+      const file = ['compose.yaml', 'compose.kv.yaml'].map(name => join(repository, 'docker', name))
+      const env = {
+        LOGGERHEAD_IMAGE: image,
+        LOGGERHEAD_PORT: String(port),
+        LOGGERHEAD_HTTP_PORT: String(httpPort),
+        LOGGERHEAD_KV_PORT: String(kvPort),
+        LOGGERHEAD_SCHEMAS_PORT: String(schemasPort),
+      }
+      const key = `http://localhost:${kvPort}/kv/v1/keys/greeting`
+      await withCompose({ command, project, file, env }, async compose => {
+        await compose('up', '-d', '--no-build')
+        const bootstrap = `localhost:${port}`
+        const isReady = () => fetch(`http://localhost:${httpPort}/health/ready`).then(({ ok }) => ok)
+        await until('a broker that is ready', () => isReady().catch(() => false))
+        await kcatProduce(bootstrap, 'composed', ['first'])
+        expect((await fetch(key, { method: 'PUT', body: 'hello' })).status).toBe(201)
+        const network = ['--network', `${project}_default`]
+        const consume = ['consume', 'composed', '-b', 'loggerhead:19092', '--exit', '-f', '%v\n']
+        expect(await docker(['run', '--rm', ...network, image, ...consume])).toBe('first\n')
+        const get = ['kv', '--endpoints', 'loggerhead:2379', 'get', 'greeting', '--print-value-only']
+        expect(await docker(['run', '--rm', ...network, image, ...get])).toBe('hello\n')
+        const level = ['schema', 'config', 'FULL', '--schema-registry-url', 'http://loggerhead:8081']
+        await docker(['run', '--rm', ...network, image, ...level])
+        expect(await (await fetch(`http://localhost:${schemasPort}/config`)).text()).toContain('FULL')
+        await compose('restart')
+        await until('a broker that is ready again', () => isReady().catch(() => false))
+        expect(await kcatRead(bootstrap, 'composed')).toMatchObject([{ payload: 'first' }])
+      })
+    },
+  )
+
+  withOurFile(
+    'three brokers form a cluster, which still has all records when one of them is stopped',
+    async () => {
+      const ports = [await freePort(), await freePort(), await freePort()]
+      const project = `loggerhead-cluster-${process.pid}`
+      const file = join(repository, 'docker/compose.cluster.yaml')
+      const env = {
+        LOGGERHEAD_IMAGE: image,
+        ...Object.fromEntries(ports.map((port, index) => [`LOGGERHEAD_PORT_${index + 1}`, String(port)])),
+        LOGGERHEAD_SCHEMAS_PORT: String(await freePort()),
+        LOGGERHEAD_HTTP_PORT: String(await freePort()),
+      }
+      await withCompose({ command, project, file, env }, async compose => {
+        await compose('up', '-d', '--no-build')
+        const brokers = async () =>
+          (await kcatOrThrow(`localhost:${ports[0]}`, ['-L'])).match(/broker \d at /g)
+        await until('three brokers', async () => (await brokers().catch(() => null))?.length === 3)
+        await kcatProduce(`localhost:${ports[0]}`, 'composed', ['first'])
+        expect(await metricsPages(`${project}_default`)).toEqual([200, 200, 200])
+        expect(await (await fetch(`http://localhost:${env.LOGGERHEAD_HTTP_PORT}`)).text()).toContain(
+          '<title>',
+        )
+        await compose('stop', '--timeout', '5', 'kafka-1')
+        const read = () => kcatRead(`localhost:${ports[2]}`, 'composed')
+        await until('another leader', () =>
+          read().then(
+            ({ length }) => length === 1,
+            () => false,
+          ),
+        )
+        expect(await read()).toMatchObject([{ payload: 'first' }])
+      })
+    },
+  )
+})
+
 describeDocker.each(generations.map(command => ({ name: command.join(' '), command })))(
   '$name',
   ({ command }) => {
-    // The older generation refuses a file with a `name`.
-    const withOurFile = test.skipIf(command.length === 1)
-
-    withOurFile(
-      'one broker can be reached from this machine and from other containers of the project',
-      async () => {
-        const [port, httpPort, kvPort] = [await freePort(), await freePort(), await freePort()]
-        const schemasPort = await freePort()
-        const project = `loggerhead-compat-${process.pid}`
-        const file = ['compose.yaml', 'compose.kv.yaml'].map(name => join(repository, 'docker', name))
-        const env = {
-          LOGGERHEAD_IMAGE: image,
-          LOGGERHEAD_PORT: String(port),
-          LOGGERHEAD_HTTP_PORT: String(httpPort),
-          LOGGERHEAD_KV_PORT: String(kvPort),
-          LOGGERHEAD_SCHEMAS_PORT: String(schemasPort),
-        }
-        const key = `http://localhost:${kvPort}/kv/v1/keys/greeting`
-        await withCompose({ command, project, file, env }, async compose => {
-          await compose('up', '-d', '--no-build')
-          const bootstrap = `localhost:${port}`
-          const isReady = () => fetch(`http://localhost:${httpPort}/health/ready`).then(({ ok }) => ok)
-          await until('a broker that is ready', () => isReady().catch(() => false))
-          await kcatProduce(bootstrap, 'composed', ['first'])
-          expect((await fetch(key, { method: 'PUT', body: 'hello' })).status).toBe(201)
-          const network = ['--network', `${project}_default`]
-          const consume = ['consume', 'composed', '-b', 'loggerhead:19092', '--exit', '-f', '%v\n']
-          expect(await docker(['run', '--rm', ...network, image, ...consume])).toBe('first\n')
-          const get = ['kv', '--endpoints', 'loggerhead:2379', 'get', 'greeting', '--print-value-only']
-          expect(await docker(['run', '--rm', ...network, image, ...get])).toBe('hello\n')
-          const level = ['schema', 'config', 'FULL', '--schema-registry-url', 'http://loggerhead:8081']
-          await docker(['run', '--rm', ...network, image, ...level])
-          expect(await (await fetch(`http://localhost:${schemasPort}/config`)).text()).toContain('FULL')
-          await compose('restart')
-          await until('a broker that is ready again', () => isReady().catch(() => false))
-          expect(await kcatRead(bootstrap, 'composed')).toMatchObject([{ payload: 'first' }])
-        })
-      },
-    )
-
-    withOurFile(
-      'three brokers form a cluster, which still has all records when one of them is stopped',
-      async () => {
-        const ports = [await freePort(), await freePort(), await freePort()]
-        const project = `loggerhead-cluster-${process.pid}`
-        const file = join(repository, 'docker/compose.cluster.yaml')
-        const env = {
-          LOGGERHEAD_IMAGE: image,
-          ...Object.fromEntries(ports.map((port, index) => [`LOGGERHEAD_PORT_${index + 1}`, String(port)])),
-          LOGGERHEAD_SCHEMAS_PORT: String(await freePort()),
-          LOGGERHEAD_HTTP_PORT: String(await freePort()),
-        }
-        await withCompose({ command, project, file, env }, async compose => {
-          await compose('up', '-d', '--no-build')
-          const brokers = async () =>
-            (await kcatOrThrow(`localhost:${ports[0]}`, ['-L'])).match(/broker \d at /g)
-          await until('three brokers', async () => (await brokers().catch(() => null))?.length === 3)
-          await kcatProduce(`localhost:${ports[0]}`, 'composed', ['first'])
-          expect(await metricsPages(`${project}_default`)).toEqual([200, 200, 200])
-          expect(await (await fetch(`http://localhost:${env.LOGGERHEAD_HTTP_PORT}`)).text()).toContain(
-            '<title>',
-          )
-          await compose('stop', '--timeout', '5', 'kafka-1')
-          const read = () => kcatRead(`localhost:${ports[2]}`, 'composed')
-          await until('another leader', () =>
-            read().then(
-              ({ length }) => length === 1,
-              () => false,
-            ),
-          )
-          expect(await read()).toMatchObject([{ payload: 'first' }])
-        })
-      },
-    )
-
     test('a file for Kafka’s images works: the broker is healthy, and its volume keeps the data', async () => {
       const port = await freePort()
       const project = `loggerhead-copied-${process.pid}`
