@@ -11,8 +11,8 @@ import {
   lastOffsetOf,
   producerIdOf,
 } from '../protocol/record-batch.ts'
-import { isEndGap } from '../storage/log/end-gap.ts'
 import type { LogSlice } from '../storage/log/log-reader.ts'
+import { isEndGap } from '../storage/log/offset-gaps.ts'
 import { findEndMarker } from '../storage/log/producers/end-marker.ts'
 import type { CommittedPart } from './replicated-log.ts'
 

@@ -29,8 +29,8 @@ import {
 import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { buildEndTransactionMarker, type TransactionEnd } from '../../protocol/record-control.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import { isEndGap, isInnerGap } from '../../storage/log/end-gap.ts'
 import type { EpochEnd } from '../../storage/log/leader-epochs.ts'
+import { isGap } from '../../storage/log/offset-gaps.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
 import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
@@ -559,7 +559,7 @@ export class Partition {
     const slice = log.read(offset, bytesMax, limit, needsOne)
     if (!isPromise(slice)) return slice
     const passGap = (read: PartitionSlice) =>
-      needsOne && read.bytes === 0 ? this.#passEndGap(log, read, limit) : read
+      needsOne && read.bytes === 0 ? this.#passGap(log, read, limit) : read
     return slice.then(passGap).catch(error => {
       // During the read, the partition may have moved, or the records may have left for the bucket.
       if (this.log === log && !(this.tier && offset < log.startOffset)) throw error
@@ -568,13 +568,10 @@ export class Partition {
   }
 
   /** Moves an empty slice to `limit` if no batch precedes that. Otherwise, its reader might wait forever. */
-  async #passEndGap(log: PartitionLog, empty: PartitionSlice, limit: number): Promise<PartitionSlice> {
+  async #passGap(log: PartitionLog, empty: PartitionSlice, limit: number): Promise<PartitionSlice> {
     const from = empty.nextOffset
     if (from < (this.tier?.localStart ?? log.startOffset) || from >= limit) return empty
-    const isCompacted = limit <= Math.min(log.cleanedTo, log.committedEnd)
-    // An open transaction can put the limit anywhere in a segment.
-    const isGap = isCompacted || (await isEndGap(log, from, limit)) || (await isInnerGap(log, from, limit))
-    return isGap ? { ...empty, nextOffset: limit } : empty
+    return (await isGap(log, from, limit)) ? { ...empty, nextOffset: limit } : empty
   }
 
   /** Returns whether a read from this offset needs no disk access. */

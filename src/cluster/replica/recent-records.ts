@@ -7,8 +7,8 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { isEndGap } from '../../storage/log/end-gap.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
+import { isEndGap } from '../../storage/log/offset-gaps.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 
 /** Lets new replicas wait for older records, so that clients keep their share of the disk and the network. */

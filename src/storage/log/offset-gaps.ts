@@ -1,11 +1,13 @@
 /**
- * Recognizes a log that lacks its last batches: after a salvage, a restore, or the garbage collection of
- * 1.0.0-rc.1. Whoever waits for the end of such a log must pass the gap, because nothing else may close it.
+ * Recognizes offsets that have no batch: after compaction, a salvage, a restore, or the garbage collection of
+ * 1.0.0-rc.1. Whoever waits for the end of such a gap must pass it, because no later batch may ever follow.
  */
 import { CorruptionError } from '../../base/disk.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
 import { type ReadableLog, readLog } from './log-reader.ts'
 import { findSegmentAt, segmentsFrom } from './segment-search.ts'
+
+type CleanedLog = ReadableLog & { readonly cleanedTo: number }
 
 /**
  * Returns whether a range, in which a read has found no batch, is a gap. Throws CorruptionError if a damaged
@@ -27,11 +29,15 @@ export async function isEndGap(log: ReadableLog, from: number, to: number): Prom
   return true
 }
 
-/** Returns whether a gap ends before the log does: the first batch from `from` on begins at `to` or later. */
-export async function isInnerGap(log: ReadableLog, from: number, to: number): Promise<boolean> {
+/**
+ * Works like `isEndGap`, but `to` may be anywhere in a segment, as a last stable offset or a high watermark
+ * is. If a later batch must decide, this costs a second read.
+ */
+export async function isGap(log: CleanedLog, from: number, to: number): Promise<boolean> {
+  if (to <= Math.min(log.cleanedTo, log.committedEnd) || (await isEndGap(log, from, to))) return true
   if (to >= log.committedEnd) return false
   const { parts, refs } = await readLog(log, from, 1, log.committedEnd, true)
-  const isGap = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
+  const beginsLater = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
   for (const ref of refs) ref.release()
-  return isGap
+  return beginsLater
 }
