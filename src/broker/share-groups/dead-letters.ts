@@ -70,9 +70,11 @@ interface Letter extends Shape {
   readonly sourceOffset: number
 }
 
-/** The records that cannot be copied to their topic, by offset. A retry need not read them again. */
+/** The letters that cannot be written to their topic, by offset. A retry need not read them again. */
 interface Refusals {
   readonly causes: Map<number, Shape | Unreadable>
+  /** Whether the refused letters contained copies. The causes do not apply to the other form. */
+  readonly copies: boolean
   readonly expiresAt: number
 }
 
@@ -140,7 +142,7 @@ export class DeadLetters {
       if (cause && ('problem' in cause || findMissingSetting(cause, rules))) refused.set(offset, cause)
       else if (wanted.set(offset, status).size === PASS_OFFSETS) break
     }
-    this.#refusals.set(source, { ...known, causes: copies ? refused : new Map() })
+    this.#refusals.set(source, { ...known, causes: refused })
     const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
     let batch: Letter[] = []
     let bytes = 0
@@ -176,8 +178,9 @@ export class DeadLetters {
 
   #refusalsOf(source: DeadLetterSource, copies: boolean): Refusals {
     const now = this.#options.clock.mono()
-    const known = copies ? this.#refusals.get(source) : undefined
-    return known && now < known.expiresAt ? known : { causes: new Map(), expiresAt: now + REFUSALS_MS }
+    const known = this.#refusals.get(source)
+    if (known?.copies === copies && now < known.expiresAt) return known
+    return { causes: new Map(), copies, expiresAt: now + REFUSALS_MS }
   }
 
   #rulesOf({ name }: TopicImage): TopicRules {
