@@ -77,7 +77,7 @@ const minutes = Number(values.minutes ?? (isNext ? 1 : Infinity))
 const minutesSoFar = () => (performance.now() - begun) / 60_000
 const total = { passed: 0, failed: 0, events: 0 }
 /** The counts of each run, by workload. */
-const work = new Map<string, Counts[]>()
+const work = new Map<string, { seed: number; counts: Counts }[]>()
 
 for (let seed = first; seed <= last && minutesSoFar() < minutes; seed++) {
   await simulate(seed, only)
@@ -91,7 +91,8 @@ async function simulate(seed: number, only: string | undefined): Promise<void> {
   const shrinks = values.shrink && faults === undefined
   const { report, events, counts } = await findFailure(seed, { faults, gossip, brokers, only, all, shrinks })
   total.events += events
-  for (const [name, one] of Object.entries(counts)) work.set(name, [...(work.get(name) ?? []), one])
+  for (const [name, one] of Object.entries(counts))
+    work.set(name, [...(work.get(name) ?? []), { seed, counts: one }])
   if (report === undefined) total.passed++
   else total.failed++
   if (report !== undefined) console.log(`FAILED ${report}`)
@@ -100,11 +101,13 @@ async function simulate(seed: number, only: string | undefined): Promise<void> {
 }
 
 for (const [name, runs] of work) {
-  const sumOf = (key: string) => runs.reduce((sum, counts) => sum + counts[key]!, 0)
-  const keys = Object.keys(runs[0]!)
-  const silent = runs.filter(counts => counts[keys[0]!] === 0).length
+  const sumOf = (key: string) => runs.reduce((sum, { counts }) => sum + counts[key]!, 0)
+  const keys = Object.keys(runs[0]!.counts)
+  const silent = runs.filter(({ counts }) => counts[keys[0]!] === 0).map(({ seed }) => seed)
   const sums = keys.map(key => `${key} ${sumOf(key)}`).join(', ')
-  console.log(`${name} in ${runs.length} runs${silent > 0 ? `, SILENT in ${silent}` : ''}: ${sums}`)
+  console.log(
+    `${name} in ${runs.length} runs${silent.length > 0 ? `, SILENT in seeds ${silent}` : ''}: ${sums}`,
+  )
 }
 const { passed, failed, events } = total
 console.log(`${events} events in ${minutesSoFar().toFixed(1)} minutes, from seed ${first} on`)
