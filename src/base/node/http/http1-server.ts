@@ -55,7 +55,7 @@ import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { contentLengthOf, type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
-import { keepParsing } from './parser-hooks.ts'
+import { keepParsing, keepPaused } from './parser-hooks.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
@@ -158,7 +158,7 @@ export class Http1Server {
     const cancel = this.#waiting.add(socket.remoteAddress ?? '', {
       tryAdmit: () => {
         if (socket.destroyed) return true
-        if (!this.#findRoom(socket)) return false
+        if (this.#pieces.isFlooded || !this.#findRoom(socket)) return false
         runGuarded(() => this.#begin(socket), faultHandlerOf(socket))
         return true
       },
@@ -181,6 +181,7 @@ export class Http1Server {
     this.#server.emit('connection', socket)
     this.#paddings.set(socket, new PaddingLimit(socket, this.#pieces))
     keepParsing(socket)
+    keepPaused(socket)
     socket.resume()
   }
 

@@ -7,7 +7,7 @@ import { connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'
 import { connect, type Socket } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
-import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { PREFACE } from '../../../../test/support/clients/frame-client.ts'
 import { FrameType, frameOf, settingsFrame } from '../../../../test/support/clients/http2/http2-frames.ts'
 import type { SentHeaders } from '../../../../test/support/clients/port-client.ts'
@@ -15,6 +15,7 @@ import { admitAll } from '../../../../test/support/fakes/admit-all.ts'
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { certificateText } from '../../../../test/support/fixtures/certificates.ts'
 import type { Clock } from '../../clock.ts'
+import { ConnectionQueue } from '../../connection-queue.ts'
 import { describeHttpServer, type Exchange } from '../../http/http.contract.ts'
 import type { HttpHandler, ServeOptions, WritePart } from '../../http/http.ts'
 import type { Address, AdmitConnection, Listener } from '../../network.ts'
@@ -399,6 +400,36 @@ describe('the place of a connection', () => {
       await whenFree()
     }
   })
+})
+
+test.each([false, true])('uploads that have waited for a full port arrive intact (TLS: %s)', async isTls => {
+  const [count, held] = [90, Promise.withResolvers<void>()]
+  // Out of order, the parser would take the empty lines for padding, and then run the request behind them.
+  const content = `${'\n'.repeat(80_000)}GET /smuggled HTTP/1.1\r\nhost: a\r\n\r\n`.padEnd(300_000)
+  const seen: string[] = []
+  const handler: HttpHandler = async ({ url, body }) => {
+    seen.push(`${url} ${(await body.read(content.length)).length}`)
+    await held.promise
+    return { status: 204 }
+  }
+  const { port } = await serve({ handler }, { connectionsMax: count }, isTls ? TLS : undefined)
+  const postAll = (url: string, body: string) =>
+    Array.from({ length: count }, () => {
+      const socket = isTls ? connectTls({ port, rejectUnauthorized: false }) : connect(port, '127.0.0.1')
+      sockets.push(socket.on('error', () => {}).resume())
+      socket.write(`POST ${url} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n`)
+      socket.write(`content-length: ${body.length}\r\n\r\n${body}`)
+      return new Promise(resolve => socket.once('close', resolve))
+    })
+  const add = vi.spyOn(ConnectionQueue.prototype, 'add')
+  onTestFinished(() => add.mockRestore())
+  postAll('/hold', '')
+  await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(count)
+  const closed = postAll('/upload', content)
+  await expect.poll(() => add.mock.calls.length, { timeout: 20_000 }).toBe(count)
+  held.resolve()
+  await Promise.all(closed)
+  expect(seen.slice(count)).toEqual(Array(count).fill(`/upload ${content.length}`))
 })
 
 test('a body that is too large is refused, and so are more bodies than fit into memory', async () => {
