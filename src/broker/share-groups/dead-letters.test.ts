@@ -12,7 +12,7 @@ import { Compression, compress } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, withRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
-import { RecordCursor } from '../../protocol/record-cursor.ts'
+import { RecordCursor, STEP_HEADERS } from '../../protocol/record-cursor.ts'
 
 const NAME = 'errors.deadletterqueue.topic.name'
 const group = { [NAME]: 'dlq.jobs', 'errors.deadletterqueue.copy.record.enable': true }
@@ -328,6 +328,23 @@ test('a batch with too few records keeps back only the missing ones', () =>
     await rejectAll(fixture, 2)
     expect(await lettersIn(fixture)).toEqual([0, 2])
   }))
+
+test.each([
+  ['a header without a name', { headers: Array(STEP_HEADERS + 1).fill({ key: '', value: null }) }],
+  ['an offset beyond its batch', { offset: 1 }],
+])('a stored record with %s does not affect the next letter', (_, part) =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], CONSENT)
+    const records = buildBatch([{ value: 'wrong', ...part }], { baseOffset: 0 }).subarray(BATCH_HEADER_BYTES)
+    if ('headers' in part) records[records.length - 2] = 1 // a length of −1
+    const malformed = withRecords(buildBatch([{}]), Compression.zstd, compress(Compression.zstd, records))
+    await fixture.leader.context.cluster.partitions.require('jobs', 0).appendOwn(malformed)
+    await fixture.produce(1)
+    await rejectAll(fixture, 1)
+    expect(await lettersIn(fixture)).toEqual([1])
+    expect(`${(await fixture.read('dlq.jobs'))[0]!.value}`).toBe('job')
+  }),
+)
 
 test.each([
   ['unreadable', withRecords(buildBatch([{ value: 'job' }]), Compression.zstd, Buffer.alloc(20))],

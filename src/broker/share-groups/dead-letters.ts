@@ -282,6 +282,7 @@ export class DeadLetters {
   ): AsyncIterable<Original | Unreadable> {
     let seen = TURN_RECORDS
     for (const bytes of batches) {
+      const [first, last] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0)]
       try {
         const batch = await log.decompressor.open(bytes, 0, opened => opened)
         const { cursor } = batch
@@ -292,14 +293,18 @@ export class DeadLetters {
           }
           cursor.next()
           seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
-          if (!left.has(batch.baseOffset + cursor.offsetDelta)) continue
+          const offset = first + cursor.offsetDelta
+          if (offset < first || offset > last)
+            throw new KafkaError('INVALID_RECORD', `it has offset ${offset}`)
+          if (!left.has(offset)) continue
+          // One invalid header would make Produce refuse the whole batch of letters.
+          for (; cursor.uncheckedHeaders > 0; cursor.checkHeaders()) await nextTurn(this.#options.clock)
           const original = originalOf(batch)
-          left.delete(original.offset)
+          left.delete(offset)
           yield original
         }
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error
-        const [first, last] = [baseOffsetOf(bytes, 0), lastOffsetOf(bytes, 0)]
         const remedy = `set ${DEAD_LETTER_COPIES}=false`
         const problem = `the batch at offset ${first} cannot be copied (${error.message}): ${remedy}`
         for (const offset of left)
