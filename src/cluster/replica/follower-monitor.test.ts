@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import type { FollowerProgress } from '../raft/follower-progress.ts'
+import { FollowerMonitor } from './follower-monitor.ts'
 
 test('a follower stays in sync when producers begin to write after a long pause', { tags: 'system' }, () =>
   SimulatedCluster.play(async cluster => {
@@ -49,3 +51,14 @@ test('a broker that comes back is in sync only when it has what it missed', { ta
     expect(follower.matchEnd).toBe(log.endOffset)
   }),
 )
+
+test('a replica that has left its group is forgotten when another one joins', () => {
+  const monitor = new FollowerMonitor()
+  const followers = (...ids: string[]) => new Map(ids.map(id => [id, { matchEnd: 5 } as FollowerProgress]))
+  monitor.sample(followers('stays', 'leaves'), 5, 1)
+  for (const id of ['stays', 'leaves']) monitor.tell(id, 5, 0)
+  monitor.sample(followers('stays', 'joins'), 5, 2)
+  const isKnown = (id: string) => [monitor.hasMovedSince(id, 0), !monitor.tell(id, 5, 0)]
+  expect(isKnown('stays')).toEqual([true, true])
+  expect(isKnown('leaves')).toEqual([false, false])
+})

@@ -45,6 +45,7 @@ export class FollowerMonitor {
         const caughtUpAt = matchEnd >= endOffset ? now : -Infinity
         const fresh = { sampleEnd: endOffset, sampledAt: now, caughtUpAt, matchEnd, movedAt: now }
         this.#watched.set(id, fresh)
+        this.#keepOnly(followers)
         continue
       }
       if (matchEnd >= watched.sampleEnd) {
@@ -58,6 +59,12 @@ export class FollowerMonitor {
         watched.movedAt = now
       }
     }
+  }
+
+  /** Each move or wiped disk gives a replica a new id, and the old one never returns. */
+  #keepOnly(followers: Followers): void {
+    for (const known of [this.#watched, this.#told, this.#unheard])
+      for (const id of known.keys()) if (!followers.has(id)) known.delete(id)
   }
 
   /**

@@ -290,6 +290,7 @@ export class Followers {
    * Waits no longer for those of some replicas that lack records below an offset, until they answer again.
    */
   giveUpOnLate(endOffset: number, among: readonly ReplicaId[]): void {
+    for (const id of this.#deaf) if (!this.#group.followers.has(id)) this.#deaf.delete(id)
     for (const id of this.#lacking(endOffset)) if (among.includes(id)) this.#deaf.add(id)
     this.settle()
   }

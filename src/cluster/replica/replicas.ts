@@ -10,6 +10,7 @@
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
+import { setNewest } from '../../base/collections/maps.ts'
 import type { Random } from '../../base/random.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
@@ -79,7 +80,7 @@ const TRANSFER_ROUND_TRIPS = 4
 const TRANSFER_STEP_MS = 10
 /** Time after which an answer of a follower is overdue. */
 const PATIENCE_MS = 1_000
-/** Maximum number of vote requests that wait until their replica is open. */
+/** Maximum number of vote requests that wait for their replica to open. Those for deleted topics age out. */
 const EARLY_MAX = 20_000
 
 export class Replicas implements ReplicaNetwork {
@@ -376,7 +377,7 @@ export class Replicas implements ReplicaNetwork {
       if (nodeOf(message.from) !== nodeId) continue
       isForClients ||= bytes.length > 0 && !replica?.log.settings.isBackground
       if (replica) this.#deliver(replica, message, bytes, ref)
-      else if (message.type === 'vote request' && this.#early.size < EARLY_MAX) this.#early.set(key, message)
+      else if (message.type === 'vote request') setNewest(this.#early, key, message, EARLY_MAX)
     }
     if (isForClients) clock.scheduler.clients.record(beganMs, clock.mono())
   }
