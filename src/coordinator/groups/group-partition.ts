@@ -100,6 +100,7 @@ export class GroupPartition implements PartitionCoordinator {
       this.#restore(groupsFromRecords(groupId, records, this.world))
       if (records.length > 0) await budget.pause()
     }
+    if (!this.#context.isStale()) this.#rebalances.keepOnly(this.#context.partitionIndex, this.#groups)
   }
 
   get size(): number {
@@ -193,7 +194,7 @@ export class GroupPartition implements PartitionCoordinator {
     const { records, notes, events } = group.takeOutput()
     const entry = this.install(group, records)
     for (const note of notes) this.#context.logger.info({ group: group.id }, note)
-    this.#rebalances.record(group, events)
+    this.#rebalances.record(group, events, this.#context.partitionIndex)
     const record = group instanceof ConsumerGroup && downgradeGroup(group, this.world)
     if (record) {
       this.#context.logger.info(
@@ -372,7 +373,8 @@ export class GroupPartition implements PartitionCoordinator {
 
   /** Appends the record of a classic group, and sends its responses when that is durable. */
   carryOut(entry: GroupEntry, { record, answers, notes, events }: GroupOutput): void {
-    if (entry.group instanceof ClassicGroup) this.#rebalances.record(entry.group, events)
+    if (entry.group instanceof ClassicGroup)
+      this.#rebalances.record(entry.group, events, this.#context.partitionIndex)
     for (const note of notes) this.#context.logger.info({ group: entry.group.id }, note)
     if (record !== null) this.#save(entry, [groupRecord(entry.group.id, record)])
     this.#track(entry)

@@ -157,6 +157,7 @@ describe('the memory', () => {
         ...before.map(member => ({ type: 'step', kind: 'left', member, reason: member.memberId }) as const),
         { type: 'ended', members: after },
       ],
+      0,
     )
     return history.of(id, 1).rebalances[0]!
   }

@@ -58,6 +58,8 @@ interface Running {
 }
 
 interface GroupHistory {
+  /** The group's partition of `__consumer_offsets`. */
+  readonly partitionIndex: number
   /** Oldest first. */
   readonly finished: string[]
   finishedBytes: number
@@ -111,9 +113,9 @@ export class RebalanceHistory {
   }
 
   /** Takes in the events of one step. Those of a rebalance whose beginning is not known are dropped. */
-  record(group: RebalancingGroup, events: readonly RebalanceEvent[]): void {
+  record(group: RebalancingGroup, events: readonly RebalanceEvent[], partitionIndex: number): void {
     for (const event of events) {
-      if (event.type === 'began') this.#begin(group, event.members)
+      if (event.type === 'began') this.#begin(group, event.members, partitionIndex)
       const running = this.#groups.get(group.id)?.running
       if (!running) continue
       const { rebalance } = running
@@ -147,8 +149,20 @@ export class RebalanceHistory {
     this.#groups.delete(groupId)
   }
 
-  #begin(group: RebalancingGroup, members: readonly RebalanceParticipant[]): void {
-    const history = this.#groups.get(group.id) ?? { finished: [], finishedBytes: 0, lastBeganAt: 0, bytes: 0 }
+  /** Forgets the groups of a partition that another coordinator has deleted. */
+  keepOnly(partitionIndex: number, existing: ReadonlyMap<string, unknown>): void {
+    for (const [groupId, history] of this.#groups)
+      if (history.partitionIndex === partitionIndex && !existing.has(groupId)) this.forget(groupId)
+  }
+
+  #begin(group: RebalancingGroup, members: readonly RebalanceParticipant[], partitionIndex: number): void {
+    const history = this.#groups.get(group.id) ?? {
+      partitionIndex,
+      finished: [],
+      finishedBytes: 0,
+      lastBeganAt: 0,
+      bytes: 0,
+    }
     this.#groups.delete(group.id)
     this.#groups.set(group.id, history)
     const bytes = bytesOf(members)

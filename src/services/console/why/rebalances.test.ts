@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ConsumerMember } from '../../../../test/support/clients/heartbeat-member.ts'
 import { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { GroupMembership } from '../../../client/group-membership.ts'
+import { deleteGroup } from '../../../client/groups.ts'
 
 const settings = { 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1 }
 
@@ -28,6 +29,32 @@ test('any broker tells the rebalances that two coordinators have seen, and names
       ])
       cluster.hosts.get(first)!.cutPower()
       expect(await causes()).toEqual(['left', first])
+    },
+    { brokers: 3, settings },
+  ))
+
+test('a coordinator that returns forgets the groups that were deleted meanwhile', () =>
+  ConsoleFixture.play(
+    async fixture => {
+      const { cluster } = fixture
+      await fixture.createTopic('orders')
+      for (const group of ['kept', 'deleted']) {
+        const member = new ConsumerMember(cluster.client, group, 'a', ['orders'])
+        await member.heartbeat()
+        await member.leave()
+      }
+      const first = await cluster.client.findCoordinator('kept')
+      const replicaOn = (id: number) =>
+        cluster.brokers.get(id)!.context.cluster.partitions.require('__consumer_offsets', 0).replica
+      const move = async (from: number, to: number) => {
+        replicaOn(from).transferLeadership(to)
+        await cluster.pause(500)
+        expect(await cluster.client.findCoordinator('kept')).toBe(to)
+      }
+      await move(first, (first % 3) + 1)
+      await deleteGroup(cluster.client, 'deleted')
+      await move((first % 3) + 1, first)
+      expect((await fixture.on(first).call('GET /rebalances', {})).groups).toMatchObject([{ group: 'kept' }])
     },
     { brokers: 3, settings },
   ))
