@@ -41,6 +41,7 @@ export function soakSettings(folder: string): Record<string, string> {
     'remote.log.storage.system.enable': 'true',
     'loggerhead.remote.url': pathToFileURL(remoteFolder(folder)).href,
     'producer.id.expiration.ms': `${roundMsMax}`,
+    'loggerhead.schemas.quota.bytes': `${8 << 20}`, // an eighth of it is the cache of prepared texts
     ...all(2_000, [
       'log.retention.check.interval.ms',
       'log.segment.delete.delay.ms',

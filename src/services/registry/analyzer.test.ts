@@ -37,6 +37,18 @@ test('a text that was prepared before needs no task', async () => {
   expect(counts()).toEqual([1, 0, 0])
 })
 
+test('the prepared texts take at most an eighth of the quota', async () => {
+  const { analyzer, counts } = open()
+  const textOf = (index: number) => `{"type":"fixed","name":"a${index}","size":1}`
+  const prepare = (index: number) =>
+    analyzer.until(Infinity).prepare(schemaOf(textOf(index)), 'lookup', false)
+  for (let index = 0; index < 300; index++) await prepare(index)
+  await prepare(299)
+  expect(counts()).toEqual([300, 0, 0])
+  await prepare(0)
+  expect(counts()).toEqual([301, 0, 0])
+})
+
 test.each([
   [200, 1],
   [2_000, 4],

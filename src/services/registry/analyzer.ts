@@ -38,6 +38,8 @@ export const TASK_BYTES = 1 << 20
 const STEPS_PER_BYTE = 32
 /** Usual payloads need less than this part of their budget. */
 const QUICK_SHARE = 16
+/** The cache of prepared texts, relative to the quota: a larger registry has more texts to look up. */
+const PREPARED_SHARE = 1 / 8
 
 export interface ThreadedAnalyzerOptions {
   readonly limits: RegistryLimits
@@ -62,10 +64,7 @@ export class ThreadedAnalyzer {
   readonly #forPayloads: Thread
   readonly #forCostlyPayloads: Thread
   /** Serializers send the same few texts again and again. */
-  readonly #prepared = new LRUCache<string, { text: string; identity: string }>({
-    maxSize: 16 << 20,
-    sizeCalculation: ({ text }) => 400 + 2 * text.length,
-  })
+  readonly #prepared: LRUCache<string, { text: string; identity: string }>
   readonly #digests = new WeakMap<SchemaDefinition, string>()
   readonly #identities = new WeakMap<StoredSchema, string | undefined>()
 
@@ -73,6 +72,10 @@ export class ThreadedAnalyzer {
     this.#limits = limits
     this.#jobLimits = { depthMax: limits.depthMax, stepsMax: limits.stepsMax }
     this.#clock = clock
+    this.#prepared = new LRUCache({
+      maxSize: Math.ceil(limits.bytesMax * PREPARED_SHARE),
+      sizeCalculation: ({ text }) => 400 + 2 * text.length,
+    })
     this.#turns = new SchedulingGroup(clock, 'foreground')
     this.#forRequests = openThread()
     this.#forPayloads = openThread()
