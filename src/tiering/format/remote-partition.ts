@@ -58,6 +58,11 @@ export class RemoteMetadataCache {
   delete(url: string): void {
     this.#parsed.delete(url)
   }
+
+  /** Visits every entry. */
+  deleteBelow(prefix: string): void {
+    for (const url of [...this.#parsed.keys()]) if (url.startsWith(prefix)) this.#parsed.delete(url)
+  }
 }
 
 export class RemotePartition {

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
+import { manifestName } from '../format/names.ts'
 
 const kindsOf = ({ names }: TierFixture) => names.map(name => /marks|manifest|log$|index$/.exec(name)?.[0])
 
@@ -26,6 +27,26 @@ test('deleted records leave the bucket one delay later', () =>
     expect(kindsOf(fixture)).toContain('log')
     await fixture.cluster.pause(4_000)
     expect(kindsOf(fixture)).toEqual(['manifest', 'marks'])
+  }))
+
+test('the manifest of a deleted topic leaves the memory, and that of another topic stays', () =>
+  TierFixture.play(async fixture => {
+    const { cluster } = fixture
+    const { tiers } = cluster.brokers.get(1)!.tiering.running!
+    const isCached: (() => boolean)[] = []
+    for (const topic of ['deleted', 'kept']) {
+      await fixture.createTopic(topic)
+      await fixture.produce(topic, ['a'])
+      await fixture.untilRemote(topic)
+      const archive = tiers.archiveOf(fixture.leader(topic))
+      const name = manifestName((await fixture.markedManifest(topic))!.id)
+      isCached.push(() => archive.peek(name) !== undefined)
+    }
+    expect(isCached.map(check => check())).toEqual([true, true])
+    const topics = [{ name: 'deleted', topicId: ZERO_UUID }]
+    await cluster.ask(1, DeleteTopics, { topics, timeoutMs: 5_000 })
+    await cluster.pause(60_000)
+    expect(isCached.map(check => check())).toEqual([false, true])
   }))
 
 test('switching tiering off and deleting the topic both empty its prefix', () =>

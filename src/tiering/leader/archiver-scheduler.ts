@@ -59,6 +59,8 @@ export class ArchiverScheduler {
   whyReadOnly: () => string | undefined = () => undefined
   readonly #context: TierContext
   readonly #cache = new RemoteMetadataCache()
+  /** By topic id, the beginning of the URLs that the cache may have. */
+  readonly #cachedTopics = new Map<string, string>()
   readonly #slots: RoundSlots
   readonly #cleaning = new Semaphore(1)
   /** Mounts have slots of their own, so that a source that hangs holds up no uploads. */
@@ -124,6 +126,7 @@ export class ArchiverScheduler {
     const { store, prefix } = source
       ? this.#sources.find(source)
       : { store: this.#context.store, prefix: topicPrefix(topic, topicId) }
+    if (!this.#cachedTopics.has(topicId)) this.#cachedTopics.set(topicId, `${store.url}/${prefix}`)
     return new RemotePartition(store, prefix, index, this.#cache)
   }
 
@@ -146,6 +149,18 @@ export class ArchiverScheduler {
     for (const partition of tiered) {
       const led = this.#ledOf(partition)
       if (led) void this.#attempt(led.looking, partition.log.folder, () => this.#look(partition, led))
+      await turns.pause()
+    }
+    await this.#releaseDeletedTopics()
+  }
+
+  /** The metadata of a deleted topic would otherwise stay until the cache is full. */
+  async #releaseDeletedTopics(): Promise<void> {
+    const { cluster, turns } = this.#context
+    for (const [topicId, prefix] of this.#cachedTopics) {
+      if (cluster.metadata.findTopicById(topicId)) continue
+      this.#cachedTopics.delete(topicId)
+      this.#cache.deleteBelow(prefix)
       await turns.pause()
     }
   }
