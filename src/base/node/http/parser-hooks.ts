@@ -34,9 +34,9 @@ export function keepParsing(socket: ParsedSocket): void {
 }
 
 /**
- * Node starts to read from a socket one tick after `resume`, even if it was paused in between. The parser would
- * then get new bytes before those that were put back, and take a body for a request. Nothing would limit its
- * reading either. The socket must have its parser, which stops reading at the event `pause`.
+ * Node starts to read from a socket one tick after `resume`, even if it was paused in between. The parser
+ * would then get new bytes before those that were put back, and take a body for a request. Nothing would
+ * limit its reading either. The socket must have its parser, which stops reading at the event `pause`.
  */
 export function keepPaused(socket: Socket): void {
   socket.on('resume', () => socket.isPaused() && socket.emit('pause'))
