@@ -1,5 +1,5 @@
 /**
- * Tests the replication and the readers of an idle log that lacks its last batches, as after a salvage.
+ * Tests the replication, readers and tiering of an idle log that lacks its last batches, as after a salvage.
  *
  * @module-tag system
  */
@@ -10,11 +10,13 @@ import { readLogBatches } from '../../src/broker/fetching/log-batches.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { IsolationLevel } from '../../src/cluster/partitions/partition.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
+import { buildBatch } from '../../src/protocol/record.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
 import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { QueueFixture } from '../support/fixtures/queue-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+import { TierFixture } from '../support/fixtures/tier-fixture.ts'
 
 const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
   cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
@@ -151,3 +153,26 @@ test('a consumer does not skip a gap that no guard confirms', () =>
     await cluster.until(() => partitionOn(cluster, 1)?.replica.isServing === true)
     await expect(partitionOn(cluster, 1)!.read(1, 1_000, 0, true)).rejects.toThrow('no guard explains')
   }))
+
+test.each([
+  ['delete', [0], ['kept']],
+  ['delete', [], []],
+  ['compact', [0], ['kept']],
+])('a segment of a %s topic that has only the batches %j leaves for the bucket', (policy, offsets, values) =>
+  TierFixture.play(async fixture => {
+    await fixture.createTopic('t', { 'cleanup.policy': policy, 'remote.storage.enable': false })
+    for (const value of ['kept', 'removed'])
+      await (await fixture.leader('t').append(buildBatch([{ key: value, value, timestamp: 1 }]), null)).done
+    await fixture.cluster.pause(3_000)
+    await keepBatches(fixture.cluster, 1, 't', offsets)
+    await fixture.alter('t', { 'remote.storage.enable': true })
+    await fixture.untilRemote('t')
+    expect(await fixture.consume('t')).toEqual(values)
+    const source = `s3://bucket/history/topics/t-${fixture.leader('t').topicId}`
+    await fixture.createTopic('mount', { 'loggerhead.remote.source': source })
+    await fixture.cluster.until(() => fixture.replicas('mount')[0]?.highWatermark === 2)
+    expect(await fixture.consume('mount')).toEqual(values)
+    await fixture.upload('t', 'next')
+    expect(await fixture.consume('t')).toEqual([...values, 'next'])
+  }),
+)

@@ -19,6 +19,7 @@ import {
   producerIdOf,
 } from '../../protocol/record-batch.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
+import { isGap } from '../../storage/log/offset-gaps.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { readLargestTimestamp } from '../../storage/log/retention.ts'
 import { segmentsFrom } from '../../storage/log/segment-search.ts'
@@ -39,8 +40,8 @@ export interface UploadRange {
 }
 
 /**
- * Uploads the next piece, and appends it to the draft. Returns false if the log has no whole batch in the
- * range, or has removed some of it in the meantime.
+ * Uploads the next piece, and appends it to the draft. A gap up to the limit becomes an empty piece. Returns
+ * false if the range is no gap and has no whole batch, or if the log has removed some of it in the meantime.
  */
 export async function uploadPiece(
   draft: ManifestBuilder,
@@ -65,7 +66,10 @@ export async function uploadPiece(
       }
       await turns.pause()
     }
-    if (built.bytes === 0) return false
+    if (built.bytes === 0) {
+      if (startOffset < log.startOffset || !(await isGap(log, startOffset, limit))) return false
+      built.endOffset = limit
+    }
     assert(built.endOffset <= limit, 'only decided batches are uploaded')
     const aborted = await findAborted(log, startOffset, built.endOffset)
     // The log forgets the aborted transactions of the segments that it removes or replaces.
