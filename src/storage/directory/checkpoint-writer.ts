@@ -395,11 +395,10 @@ export class CheckpointWriter {
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
     const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
-      const mayWait =
-        !isFinal && active !== undefined && active.unindexedBytes < this.#shareOf(UNINDEXED_BYTES)
-      if (mayWait) this.#behind.add(log)
-      else if (log.hasFolder && !active?.isDeleted)
-        await active?.writeIndexes({ final: true, appends: !isFinal })
+      // A start needs the indexes at the committed end, even if uncommitted records have closed that segment.
+      const unsealed = log.unsealed.find(({ segment }) => segment.baseOffset === place.segment)?.segment
+      for (const segment of new Set([unsealed, active]))
+        if (segment) await this.#writeIndexes(log, segment, isFinal)
       await log.aborted.write()
     })
     if (log.hasFolder) await log.epochsFile.write()
@@ -416,6 +415,13 @@ export class CheckpointWriter {
     const { hasFolder } = log
     const files = { ...place, maxTimestamp, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
     return { ...files, inlineSnapshot, earlierBatches, aborted, isUnread: undefined, restart: undefined }
+  }
+
+  /** Before the last checkpoint, the files may stay behind by as much as a start can quickly read. */
+  async #writeIndexes(log: PartitionLog, segment: LogSegment, isFinal: boolean): Promise<void> {
+    if (!isFinal && segment.unindexedBytes < this.#shareOf(UNINDEXED_BYTES)) this.#behind.add(log)
+    else if (log.hasFolder && !segment.isDeleted)
+      await segment.writeIndexes({ final: true, appends: !isFinal })
   }
 
   /** Returns the snapshot for the log's catalogue entry, or else writes its file. */

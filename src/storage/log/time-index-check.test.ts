@@ -33,6 +33,12 @@ const start: Scenario = async (one, next) => {
   return () => reopen(one)
 }
 
+const startAfterRoll: Scenario = async (one, next) => {
+  await appendUncommitted(one, next)
+  one.log.roll()
+  return start(one, next)
+}
+
 const truncation: Scenario = async (one, next) => {
   await appendUncommitted(one, next)
   return () => one.log.truncateTo(one.log.committedEnd)
@@ -62,6 +68,7 @@ describe.each(BATCH_COUNTS)('in a segment of %i batches,', count => {
   test.each([
     ['a start with ascending timestamps', start, ascending],
     ['a start with equal timestamps', start, equal],
+    ['a start after uncommitted records have closed it', startAfterRoll, ascending],
     ['a truncation with ascending timestamps', truncation, ascending],
     ['a truncation with equal timestamps', truncation, equal],
     ['retention with ascending timestamps', firstLookAtSealed, ascending],
