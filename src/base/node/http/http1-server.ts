@@ -55,7 +55,7 @@ import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { contentLengthOf, type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
-import { keepParsing, keepPaused } from './parser-hooks.ts'
+import { declineUpgrade, keepParsing, keepPaused, requireWholeReads } from './parser-hooks.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
@@ -182,6 +182,7 @@ export class Http1Server {
     this.#paddings.set(socket, new PaddingLimit(socket, this.#pieces))
     keepParsing(socket)
     keepPaused(socket)
+    requireWholeReads(socket)
     socket.resume()
   }
 
@@ -215,6 +216,7 @@ export class Http1Server {
       requestTimeout: 0, // `Http1Body` has the time limits of bodies
       requireHostHeader: false, // Node's own refusal would pass by the limits on pieces
       keepAliveTimeout: stalledMs,
+      shouldUpgradeCallback: declineUpgrade,
       connectionsCheckingInterval: Math.ceil(requestMs / 2),
     })
     const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {

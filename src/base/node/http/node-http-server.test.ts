@@ -432,6 +432,48 @@ test.each([false, true])('uploads that have waited for a full port arrive intact
   expect(seen.slice(count)).toEqual(Array(count).fill(`/upload ${content.length}`))
 })
 
+describe.each([false, true])('a request with Upgrade (TLS: %s)', isTls => {
+  const upgrade = 'GET /upgrade HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: h2c\r\n'
+  const body = 'DELETE /smuggled HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n'
+  const length = `content-length: ${body.length}\r\n\r\n`
+  const post = `POST /next HTTP/1.1\r\nhost: a\r\n${length}`
+
+  /** Sends each part after the response to the last one. Returns the served requests at the close. */
+  async function send(...parts: string[]): Promise<string[]> {
+    const seen: string[] = []
+    const handler: HttpHandler = async ({ url, body }) => {
+      seen.push(`${url} ${(await body.read(1_000)).length}`)
+      return { status: 204 }
+    }
+    const { port } = await serve({ handler }, { requestMs: 600_000 }, isTls ? TLS : undefined)
+    const socket = isTls ? connectTls({ port, rejectUnauthorized: false }) : connect(port, '127.0.0.1')
+    sockets.push(socket.on('error', () => {}).on('data', () => socket.write(parts.shift() ?? '')))
+    socket.write(parts.shift()!)
+    await new Promise(resolve => socket.once('close', resolve))
+    return seen
+  }
+
+  test('is served as any other, and keeps its connection', async () => {
+    expect(await send(`${upgrade}\r\n`, upgrade + length + body, post + body, body)).toEqual([
+      '/upgrade 0',
+      `/upgrade ${body.length}`,
+      `/next ${body.length}`,
+      '/smuggled 0',
+    ])
+  })
+
+  test.each([
+    ['in the first read', []],
+    ['in a later read', ['GET / HTTP/1.1\r\nhost: a\r\n\r\n']],
+  ])('%s does not let the body of the next request run', async (_, before) => {
+    expect(await send(...before, `${upgrade}\r\n${post}`, body)).not.toContain('/smuggled 0')
+  })
+
+  test('does not hide that the next bytes are no request', async () => {
+    expect(await send(`${upgrade}\r\n`, '\x01'.repeat(100))).toEqual(['/upgrade 0'])
+  })
+})
+
 test('a body that is too large is refused, and so are more bodies than fit into memory', async () => {
   const { url } = await serve({ handler: echoUpTo(1_000) }, { bodiesBytesMax: 900 })
   const statusOf = async (bytes: number) =>

@@ -1,15 +1,22 @@
 /** Reaches into Node's parser of HTTP/1.1. Does nothing in a runtime with another parser. */
+import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 
 interface Parser {
   readonly constructor: { readonly kOnExecute?: number }
   [callback: number]: ((parsed: unknown) => unknown) | undefined
+  readonly socket: Socket | null
+  execute(bytes: Buffer): unknown
+  /** Returns a copy of the read that has just been parsed. */
+  getCurrentBuffer?(): Buffer
   resume(): void
 }
 
 type ParsedSocket = Socket & { parser?: Parser | null }
 
 const READ_BYTES_MAX = 64 << 10
+/** The connections that have sent a request with `Upgrade`. */
+const upgrading = new WeakSet<Socket>()
 
 /**
  * Reports the size of each read that was parsed. One that fails, perhaps after thousands of trailers, counts
@@ -40,4 +47,36 @@ export function keepParsing(socket: ParsedSocket): void {
  */
 export function keepPaused(socket: Socket): void {
   socket.on('resume', () => socket.isPaused() && socket.emit('pause'))
+}
+
+/** The server's `shouldUpgradeCallback`. Clients such as Java's offer `h2c` with ordinary requests. */
+export function declineUpgrade({ socket }: IncomingMessage): false {
+  upgrading.add(socket)
+  return false
+}
+
+/**
+ * Even if an upgrade is declined, Node drops the rest of that read, and hides errors up to the next request.
+ * The body of a dropped request would then run as one. So a read that is not parsed whole ends the connection.
+ * The socket must have its parser, and its server must call `declineUpgrade`.
+ */
+export function requireWholeReads(socket: ParsedSocket): void {
+  const { parser } = socket
+  if (!parser?.getCurrentBuffer) return
+  const isAffected = () => upgrading.has(socket) && parser.socket === socket
+  afterParsing(socket, parsed => {
+    if (isAffected() && parsed < parser.getCurrentBuffer!().length) socket.destroy()
+  })
+  // The bytes that were put back take this way.
+  const { execute } = Object.getPrototypeOf(parser) as Parser
+  const executeWhole = (bytes: Buffer) => {
+    const parsed = execute.call(parser, bytes)
+    if (isAffected() && typeof parsed === 'number' && parsed < bytes.length) socket.destroy()
+    return parsed
+  }
+  parser.execute = executeWhole
+  // Node reuses its parsers, and may have given this one to another socket already.
+  socket.once('close', () => {
+    if (parser.execute === executeWhole) parser.execute = execute
+  })
 }
