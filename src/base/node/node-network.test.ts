@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
+import { NO_EVENTS } from '../admitted-connection.ts'
 import { describeNetwork } from '../network.contract.ts'
 import type { Connection, ConnectionEvents, Listener } from '../network.ts'
 import { NodeNetwork } from './node-network.ts'
@@ -136,6 +137,25 @@ test('a paused connection slows the peer down, and loses nothing when it resumes
   expect(socket.writableLength).toBeGreaterThan(total / 4)
   connection.resume()
   await until(() => sizeOf(server.logOf(connection).received) === total)
+})
+
+test('a connection that is paused right after its first resume reads nothing', async () => {
+  const accepted = Promise.withResolvers<Connection>()
+  const received: string[] = []
+  const listener = await new NodeNetwork().listen({ host: '127.0.0.1', port: 0 }, connection => {
+    connection.pause()
+    accepted.resolve(connection)
+    return { ...NO_EVENTS, data: bytes => void received.push(`${bytes}`) }
+  })
+  listeners.push(listener)
+  ;(await dial(listener.address.port)).write('early')
+  const connection = await accepted.promise
+  connection.resume()
+  connection.pause()
+  await sleep(100)
+  expect(received).toEqual([])
+  connection.resume()
+  await until(() => received.includes('early'))
 })
 
 describe('sending', () => {

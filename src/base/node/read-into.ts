@@ -67,7 +67,8 @@ export function readInto(accepted: Socket, { buffer, nextBytes, receive }: Socke
   const socket = new Socket(options as unknown as SocketConstructorOpts)
   ;(accepted as unknown as Internals)._handle = null
   accepted.destroy()
-  return socket
+  // One tick after the first `resume`, Node starts to read, even if the socket was paused in between.
+  return socket.once('resume', () => socket.isPaused() && socket.pause())
 }
 
 /**

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect as dialPlain } from 'node:net'
 import { Duplex, Writable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { certificateText } from '../../../test/support/fixtures/certificates.ts'
@@ -180,6 +181,10 @@ test('a connection that is refused or paused at once costs no handshake', async 
   const paused = await serve({}, connection => connection.pause())
   const answer = ask(paused.port)
   await until(() => paused.connections.length === 1)
+  // This happens to a client that has waited for its admission, and then exceeds a quota.
+  paused.connections[0]!.resume()
+  paused.connections[0]!.pause()
+  await sleep(200)
   expect(paused.connections[0]!.sendProgress).toBe(0)
   paused.connections[0]!.resume()
   expect(await answer).toBe('hello')

@@ -159,7 +159,8 @@ class TlsConnection implements Connection {
 
   resume(): void {
     this.#isPaused = false
-    if (!this.#socket) this.begin()
+    // The caller may pause again at once, and a handshake that has begun cannot be held.
+    if (!this.#socket) afterTick(() => runGuarded(() => this.begin(), this.fail))
     else if (this.#held.length === 0) this.#socket.resume()
     else afterTick(() => this.#deliverHeld())
   }
