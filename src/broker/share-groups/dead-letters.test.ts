@@ -347,6 +347,23 @@ test.each([
 )
 
 test.each([
+  [[2, 1, 2], []],
+  [[0, 0, 2], ['record 0']],
+])('stored records with the offsets %j do not give a letter the wrong content', (offsets, copied) =>
+  QueueFixture.play({ group }, async fixture => {
+    await fixture.createTopic('dlq.jobs', [[1]], CONSENT)
+    const parts = offsets.map((offset, index) => ({ offset, value: `record ${index}` }))
+    const records = buildBatch(parts, { baseOffset: 0 }).subarray(BATCH_HEADER_BYTES)
+    const batch = withRecords(buildBatch([{}, {}, {}]), Compression.zstd, compress(Compression.zstd, records))
+    await fixture.leader.context.cluster.partitions.require('jobs', 0).appendOwn(batch)
+    await fixture.produce(1)
+    await rejectAll(fixture, 3)
+    await fixture.cluster.pause(6_000)
+    expect((await fixture.read('dlq.jobs')).map(({ value }) => `${value}`)).toEqual([...copied, 'job'])
+  }),
+)
+
+test.each([
   ['unreadable', withRecords(buildBatch([{ value: 'job' }]), Compression.zstd, Buffer.alloc(20))],
   ['too large', buildBatch([{ value: Buffer.alloc(2_000) }])],
 ])('a record that is %s gets a letter without a copy once it is deleted', (_, batch) =>

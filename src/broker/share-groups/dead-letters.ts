@@ -286,7 +286,7 @@ export class DeadLetters {
       try {
         const batch = await log.decompressor.open(bytes, 0, opened => opened)
         const { cursor } = batch
-        for (let i = 0; i < batch.count; i++) {
+        for (let i = 0, previous = first - 1; i < batch.count; i++) {
           if (seen >= TURN_RECORDS) {
             await nextTurn(this.#options.clock)
             seen = 0
@@ -294,8 +294,10 @@ export class DeadLetters {
           cursor.next()
           seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
           const offset = first + cursor.offsetDelta
-          if (offset < first || offset > last)
+          // Offsets ascend, so each of the remaining records needs one of its own.
+          if (offset <= previous || offset + batch.count - 1 - i > last)
             throw new KafkaError('INVALID_RECORD', `it has offset ${offset}`)
+          previous = offset
           if (!left.has(offset)) continue
           // One invalid header would make Produce refuse the whole batch of letters.
           for (; cursor.uncheckedHeaders > 0; cursor.checkHeaders()) await nextTurn(this.#options.clock)
