@@ -49,6 +49,13 @@ test('the prepared texts take at most an eighth of the quota', async () => {
   expect(counts()).toEqual([301, 0, 0])
 })
 
+test('a registry without a quota can prepare texts', async () => {
+  const options = { limits: { ...limits, bytesMax: Infinity }, clock: new NodeClock() }
+  const analyzer = new ThreadedAnalyzer({ ...options, openThread: () => SAME_THREAD })
+  const prepared = await analyzer.until(Infinity).prepare(schemaOf('"int"'), 'lookup', false)
+  expect(prepared).toMatchObject({ text: '"int"' })
+})
+
 test.each([
   [200, 1],
   [2_000, 4],

@@ -40,6 +40,7 @@ const STEPS_PER_BYTE = 32
 const QUICK_SHARE = 16
 /** The cache of prepared texts, relative to the quota: a larger registry has more texts to look up. */
 const PREPARED_SHARE = 1 / 8
+const PREPARED_BYTES_MAX = 16 << 20
 
 export interface ThreadedAnalyzerOptions {
   readonly limits: RegistryLimits
@@ -73,7 +74,7 @@ export class ThreadedAnalyzer {
     this.#jobLimits = { depthMax: limits.depthMax, stepsMax: limits.stepsMax }
     this.#clock = clock
     this.#prepared = new LRUCache({
-      maxSize: Math.ceil(limits.bytesMax * PREPARED_SHARE),
+      maxSize: Math.min(Math.ceil(limits.bytesMax * PREPARED_SHARE), PREPARED_BYTES_MAX),
       sizeCalculation: ({ text }) => 400 + 2 * text.length,
     })
     this.#turns = new SchedulingGroup(clock, 'foreground')
