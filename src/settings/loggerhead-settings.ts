@@ -5,7 +5,7 @@
 import { DEFAULT_JOURNAL_BYTES } from '../storage/journal/journal-size.ts'
 import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'
-import { boolean, double, int, list, long, password, string } from './setting.ts'
+import { boolean, byteBudget, double, int, list, long, password, string } from './setting.ts'
 
 export const loggerheadSettings = {
   ...certificateSettings,
@@ -136,7 +136,7 @@ export const loggerheadSettings = {
       'takes effect only as a cluster-wide setting of a running cluster.',
   }),
   'loggerhead.groups.max': int(20_000, { min: 1, doc: 'Maximum number of consumer groups.' }),
-  'loggerhead.groups.memory.bytes': long(536_870_912, {
+  'loggerhead.groups.memory.bytes': byteBudget(536_870_912, {
     min: 1_048_576,
     doc:
       'Memory for the members, subscriptions and assignments of all groups. One group can use about half ' +
@@ -373,13 +373,13 @@ export const loggerheadSettings = {
     min: 1000,
     doc: 'Maximum total number of array elements in a request.',
   }),
-  'loggerhead.requests.memory.bytes': long(67_108_864, {
+  'loggerhead.requests.memory.bytes': byteBudget(67_108_864, {
     min: 1_048_576,
     doc:
       'Memory for the requests of all connections. When it is exhausted, the broker pauses reading from ' +
       'connections.',
   }),
-  'loggerhead.responses.memory.bytes': long(67_108_864, {
+  'loggerhead.responses.memory.bytes': byteBudget(67_108_864, {
     min: 1_048_576,
     doc:
       'Memory for responses. When it is exhausted, fetch responses shrink, and clients that are not ' +
@@ -400,7 +400,7 @@ export const loggerheadSettings = {
       'Interval between passes of the scrubber over all segments. With 0, corruption is detected only by ' +
       'other reads.',
   }),
-  'loggerhead.tail.cache.bytes': long(25_165_824, {
+  'loggerhead.tail.cache.bytes': byteBudget(25_165_824, {
     min: 0,
     doc:
       'Memory for caching the newest records of all partitions. Records that are only in the journal may ' +

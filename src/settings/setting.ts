@@ -92,6 +92,9 @@ export class SettingError extends Error {
   }
 }
 
+/** More than any machine has, and small enough for exact sums. */
+const BUDGET_BYTES_MAX = 2 ** 50
+
 interface Rules {
   /** Kafka's default, if Loggerhead has another one. */
   kafka?: string | number | boolean | null
@@ -141,6 +144,16 @@ export function int<D extends Maybe<number>>(fallback: D, rules: NumberRules = {
 /** Defines a LONG. The default can be a string, because a JavaScript number cannot represent 2^63−1. */
 export function long<D extends Maybe<number | string>>(fallback: D, rules: NumberRules = {}) {
   return whole('LONG', fallback, rules, 63n)
+}
+
+/** Defines a LONG for a number of bytes that is divided and counted down. So its value is never Infinity. */
+export function byteBudget(fallback: number, rules: NumberRules = {}): Setting<number> {
+  const unbounded = long(fallback, rules)
+  const parse = (text: string) => {
+    const parsed = unbounded.parse(text)
+    return parsed && { ...parsed, value: Math.min(parsed.value, BUDGET_BYTES_MAX) }
+  }
+  return { ...unbounded, parse }
 }
 
 function whole<D extends Maybe<number | string>>(

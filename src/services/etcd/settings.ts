@@ -1,5 +1,5 @@
 /** The settings of etcd's API. Like `definition`, this file is loaded by every start. */
-import { boolean, int, list, long } from '../../settings/setting.ts'
+import { boolean, byteBudget, int, list } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {
@@ -8,7 +8,7 @@ export const settings = {
       'Addresses of this broker to advertise to etcd clients, if they differ from ' +
       'loggerhead.kv.listeners. Port 0 stands for the port that the broker listens on.',
   }),
-  'loggerhead.kv.connections.memory.bytes': long(201_326_592, {
+  'loggerhead.kv.connections.memory.bytes': byteBudget(201_326_592, {
     min: 8_388_608,
     doc:
       'Memory for open HTTP/2 calls to the key-value store, including their requests and unread ' +

@@ -1,6 +1,6 @@
 /** The broker settings that say when records go to the bucket, and when they leave the disk (KIP-405). */
 import { LONG_MAX } from '../../storage/log/log-settings.ts'
-import { boolean, int, long } from '../setting.ts'
+import { boolean, byteBudget, int, long } from '../setting.ts'
 
 export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
@@ -33,7 +33,7 @@ export const tierSettings = {
       'A segment is uploaded once its newest record reaches this age, or once log.remote.copy.lag.bytes ' +
       'have been written after it. 0 means no delay, and -1 means log.local.retention.ms.',
   }),
-  'loggerhead.remote.cache.bytes': long(1 << 30, {
+  'loggerhead.remote.cache.bytes': byteBudget(1 << 30, {
     min: 0,
     doc:
       'Size of the disk cache for records read from the bucket, kept in remote-cache in the first data ' +

@@ -102,7 +102,7 @@ export class PieceCache {
 
   chunkBytesOf(store: ObjectStore): number {
     const bytes = this.#usesFolder(store) ? CHUNK_BYTES : UNFILED_CHUNK_BYTES
-    return Math.min(bytes, this.#options.memory.bytesMax >> 3)
+    return Math.min(bytes, Math.floor(this.#options.memory.bytesMax / 8))
   }
 
   /** Returns how far a reader may load in advance. Without the folder, all of it takes memory. */
