@@ -41,6 +41,8 @@ const RELATIVE_OFFSET_MAX = 2 ** 31 - 1
 
 /** Number of bytes that a rebuild of the indexes checks in one turn of the event loop. */
 const REBUILD_BYTES = 256 << 10
+/** While this many finished segments of a log wait to be sealed, `segment.ms` begins no further one. */
+export const UNSEALED_SEGMENTS_MAX = 32
 /** Indexing a batch at a start takes at least as long as reading this many bytes. */
 const BATCH_COST_BYTES = 1 << 10
 
@@ -735,9 +737,12 @@ export class LogSegment {
 /**
  * Whether a batch must go to a new segment. As in Kafka, this is the case if the active segment would become
  * too large, is too old, has a full index, or would span more than 2^31 offsets.
+ *
+ * A backfill, or a follower that catches up on a compacted log, can make a segment too old with every batch.
+ * Sealing takes several syncs, and a checkpoint waits for them, so age counts only while sealing keeps up.
  */
 export function needsRoll(
-  { settings, folder }: { settings: LogSettings; folder: string },
+  { settings, folder, unsealed }: { settings: LogSettings; folder: string; unsealed: readonly unknown[] },
   active: LogSegment,
   batch: Buffer,
   lastOffset: number,
@@ -747,6 +752,7 @@ export function needsRoll(
   return (
     active.sizeBytes + batch.length > segmentBytes ||
     (active.firstTimestamp >= 0 &&
+      unsealed.length < UNSEALED_SEGMENTS_MAX &&
       maxTimestampOf(batch, 0) - active.firstTimestamp > segmentMs - jitterMs(settings, folder, active)) ||
     active.indexBytes >= indexBytesMax ||
     lastOffset - active.baseOffset > RELATIVE_OFFSET_MAX

@@ -1,0 +1,54 @@
+/**
+ * Tests logs that get many batches with distant timestamps at once. Each finished segment costs several
+ * syncs, for which the next checkpoint waits. When the journal is full, all partitions wait for that.
+ *
+ * @module-tag system
+ */
+import { describe, expect, test } from 'vitest'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
+import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
+import { buildBatch } from '../../src/protocol/record.ts'
+import { UNSEALED_SEGMENTS_MAX } from '../../src/storage/log/log-segment.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+
+const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
+  cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
+
+async function shortenSegments(cluster: SimulatedCluster): Promise<void> {
+  const change = { name: 'segment.ms', operation: 'set', value: '500' } as const
+  expect(await alterConfigs(cluster.client, { type: 'topic', name: 't' }, [change])).toBeUndefined()
+  await cluster.pause(500)
+}
+
+/** Appends batches whose timestamps are one second apart, and end `agoSeconds` before now. */
+async function backfill(cluster: SimulatedCluster, count: number, agoSeconds = 0): Promise<void> {
+  const firstMs = Math.floor(cluster.client.clock.wall()) - 1_000 * (count + agoSeconds)
+  const batches = Array.from({ length: count }, (_, i) => buildBatch([{ timestamp: firstMs + 1_000 * i }]))
+  await Promise.all(batches.map(batch => partitionOn(cluster, 1)!.appendOwn(batch)))
+}
+
+describe.each([200, 800])('with %i batches that are more than segment.ms apart,', count => {
+  test('a new replica creates only a few segments', () =>
+    SimulatedCluster.playOn({ brokers: 3, services: [] }, async cluster => {
+      await cluster.createTopic('t', [[1]])
+      await backfill(cluster, count)
+      await shortenSegments(cluster)
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2] }] }]
+      await cluster.ask(1, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
+      await cluster.until(() => partitionOn(cluster, 2)?.log.committedEnd === count)
+      expect(partitionOn(cluster, 2)!.log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
+    }))
+
+  test('a leader creates only a few segments, and follows segment.ms again afterwards', () =>
+    SimulatedCluster.playOn({ brokers: 1, services: [] }, async cluster => {
+      await cluster.createTopic('t', [[1]])
+      await shortenSegments(cluster)
+      await backfill(cluster, count, 10)
+      const { log } = partitionOn(cluster, 1)!
+      const before = log.segments.length
+      expect(before).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
+      await cluster.until(() => log.unsealed.length === 0)
+      await backfill(cluster, 5)
+      expect(log.segments).toHaveLength(before + 5)
+    }))
+})
