@@ -26,7 +26,7 @@ import { takeAbsentOffline } from '../../storage/directory/offline-log.ts'
 import type { KeptStage } from '../../storage/directory/partition-folders.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
-import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
+import type { ReplicaCheckpoint, ReplicaHardState } from '../../storage/log/replica-checkpoint.ts'
 import { type MetadataImage, replicasOf, type TopicImage } from '../metadata/metadata-image.ts'
 import type { PartitionImage, ReplicaImage } from '../metadata/metadata-records.ts'
 import { isForcedBetween, type Voters } from '../raft/voters.ts'
@@ -485,6 +485,8 @@ export class Partitions {
     const directory = home.directory ?? this.#directories[0]!
     this.#placed.delete(directory)
     directory.claim(identity)
+    if (isPredecessor(directory.hardStateOf(identity), own, votersOf(topic.partitions[index]!)))
+      await directory.finishRemoval(identity)
     const { log: settings, rules, hasReadLeases } = this.#settingsOf(topic.name)
     // If an earlier attempt failed at another partition of the topic, this log is already open.
     const log =
@@ -496,9 +498,7 @@ export class Partitions {
     }
     const voters = votersOf(topic.partitions[index]!)
     // If the broker was down while the replica left and returned, `#replace` has not removed its old log.
-    const { version } = directory.hardStateOf(identity).voters
-    const isOld = version >= 0 && version < own.joinedVersion && !voters.members.includes(replicaIdOf(own))
-    if (isOld) directory.markLost(log)
+    if (isPredecessor(directory.hardStateOf(identity), own, voters)) directory.markLost(log)
     // All partitions that only this node has share one object, because there can be very many of them.
     const isAlone = voters.version === 0 && voters.members.join() === this.#alone.members[0]
     const replica = new Replica(
@@ -600,6 +600,15 @@ function votersOf({ votersVersion: version, voters, learners, observers }: Parti
 export function logIdentityOf({ topicId, partitions }: TopicImage, index: number): LogIdentity {
   const { incarnation } = partitions[index]!
   return { topicId: Buffer.from(topicId, 'base64url'), partition: index, incarnation }
+}
+
+/** Returns whether a stored replica is an earlier one than `own`, which does not vote yet. */
+function isPredecessor(
+  { voters: { version } }: ReplicaHardState,
+  own: ReplicaImage,
+  voters: Voters,
+): boolean {
+  return version >= 0 && version < own.joinedVersion && !voters.members.includes(replicaIdOf(own))
 }
 
 /**

@@ -3,9 +3,11 @@
  *
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
+import { listeningLogger } from '../../../test/support/fixtures/one-log.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { type BatchOptions, buildBatch } from '../../protocol/record.ts'
 
 const LEADER = 1
@@ -87,3 +89,29 @@ test('a producer whose records were deleted in the meantime is still known', () 
     },
     { 'log.roll.ms': 100 },
   ))
+
+test('a broker that is killed while a removed replica returns does not report corruption', () =>
+  SimulatedCluster.playOn({ brokers: 3, services: [] }, async cluster => {
+    const { on } = await createPartition(cluster)
+    await cluster.produce('t', ['a'])
+    await cluster.until(() => on(AWAY).log.committedEnd === 1)
+    const moveTo = (replicas: number[]) => {
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas }] }]
+      return cluster.ask(LEADER, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
+    }
+    const { identity } = on(AWAY).log
+    const directory = cluster.brokers.get(AWAY)!.context.directories[0]!
+    await directory.checkpoint()
+    await moveTo([LEADER, OTHER])
+    await cluster.until(() => !directory.holds(identity))
+    vi.spyOn(directory, 'openLog').mockReturnValueOnce(new Promise(() => {}))
+    await moveTo([LEADER, OTHER, AWAY])
+    // The replica of this topic proves to the next start that the metadata before it is committed.
+    await cluster.createTopic('later', [[AWAY]])
+    cluster.hosts.get(AWAY)!.kill()
+    const { logger, lines } = listeningLogger()
+    cluster.logger = logger
+    await cluster.start(AWAY)
+    await cluster.until(() => on(AWAY)?.log.committedEnd === 1 && on(LEADER).replica.inSync.includes(AWAY))
+    expect(lines.filter(line => /^(log-damaged|replicas-lost)/.test(line))).toEqual([])
+  }))

@@ -690,6 +690,12 @@ export class LogDirectory {
     await this.#environment.handles.closeAll()
   }
 
+  /** Completes the removal of a replica that a crash has interrupted, so that its successor begins empty. */
+  async finishRemoval(identity: LogIdentity): Promise<void> {
+    const replica = this.#catalogue.find(identity)
+    if (replica && !this.#isStarted && this.#catalogue.isRemoved(replica)) await this.#removeLeftover(replica)
+  }
+
   async #removeLeftover(replica: ReplicaCheckpoint): Promise<void> {
     const folder = folderName(replica.topic, replica.partition)
     const isTaken = [...this.#logs.values()].some(log => log.folder === folder)
