@@ -57,8 +57,8 @@ export function declineUpgrade({ socket }: IncomingMessage): false {
 
 /**
  * Even if an upgrade is declined, Node drops the rest of that read, and hides errors up to the next request.
- * The body of a dropped request would then run as one. So a read that is not parsed whole ends the connection.
- * The socket must have its parser, and its server must call `declineUpgrade`.
+ * The body of a dropped request would then run as one. So a read that is not parsed whole ends the
+ * connection. The socket must have its parser, and its server must call `declineUpgrade`.
  */
 export function requireWholeReads(socket: ParsedSocket): void {
   const { parser } = socket
