@@ -4,7 +4,7 @@
  *
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
@@ -52,3 +52,14 @@ describe.each([200, 800])('with %i batches that are more than segment.ms apart,'
       expect(log.segments).toHaveLength(before + 5)
     }))
 })
+
+test('a checkpoint ends although a log finishes segments faster than they are sealed', () =>
+  SimulatedCluster.playOn({ brokers: 1, services: [] }, async cluster => {
+    await cluster.createTopic('t', [[1]])
+    await shortenSegments(cluster)
+    await backfill(cluster, 4, 5_000)
+    const done = vi.fn()
+    void cluster.brokers.get(1)!.context.directories[0]!.checkpoint().then(done)
+    for (let ago = 4_000; ago > 0 && done.mock.calls.length === 0; ago -= 4) await backfill(cluster, 4, ago)
+    expect(done).toHaveBeenCalled()
+  }))

@@ -114,6 +114,8 @@ export class CheckpointWriter {
   /** Number of logs when the last checkpoint began. */
   #logCount = 0
   readonly #turns = new WeakMap<PartitionLog, Promise<void>>()
+  /** The logs for which `seal` is running. */
+  readonly #sealing = new WeakSet<PartitionLog>()
   /** The logs of which a checkpoint has left the indexes or the snapshot's file unwritten. */
   readonly #behind = new WeakSet<PartitionLog>()
   /** The content that was last written to each of Kafka's checkpoint files, by file name. */
@@ -308,12 +310,19 @@ export class CheckpointWriter {
 
   /**
    * Writes the final indexes and the producer snapshot of each finished segment whose batches are all
-   * acknowledged.
+   * acknowledged. Returns at once if an earlier call is still at it.
    */
-  seal(log: PartitionLog): Promise<void> {
-    return this.#inTurn(log, async () => {
-      if (log.unsealed.length > 0) await this.#seals.run(() => this.#sealLanded(log))
-    })
+  async seal(log: PartitionLog): Promise<void> {
+    if (!this.#sealing.has(log)) await log.usingFiles(this.#sealAll(log))
+  }
+
+  async #sealAll(log: PartitionLog): Promise<void> {
+    this.#sealing.add(log)
+    try {
+      while (isSealable(log)) await this.#sealNext(log)
+    } finally {
+      this.#sealing.delete(log)
+    }
   }
 
   /**
@@ -327,23 +336,21 @@ export class CheckpointWriter {
     return turn
   }
 
-  async #sealLanded(log: PartitionLog): Promise<void> {
-    for (let next = log.unsealed[0]; next; next = log.unsealed[0]) {
+  /** Each segment takes a turn of its own, so that a log which keeps rolling cannot hold a checkpoint back. */
+  #sealNext(log: PartitionLog): Promise<void> {
+    const sealOldest = async () => {
+      if (!isSealable(log)) return
+      const next = log.unsealed[0]!
       const { segment, snapshot } = next
-      const endOffset = segment.endOffset!
-      if (log.isClosed || endOffset > log.committedEnd) return
       if (!segment.isDeleted) {
         await log.writeOut()
-        segment.sealing = this.#sealSegment(
-          log,
-          segment,
-          `${log.path}/${segmentName(endOffset, '.snapshot')}`,
-          snapshot,
-        )
+        const snapshotPath = `${log.path}/${segmentName(segment.endOffset!, '.snapshot')}`
+        segment.sealing = this.#sealSegment(log, segment, snapshotPath, snapshot)
         await segment.sealing
       }
       log.markSealed(next)
     }
+    return this.#inTurn(log, () => this.#seals.run(sealOldest))
   }
 
   async #sealSegment(
@@ -391,7 +398,7 @@ export class CheckpointWriter {
     const rows = snapshot && log.producers.earlierBatchesAt(place.endOffset)
     const earlierBatches = rows?.length ? rows : undefined
     await log.sync()
-    await this.seal(log)
+    while (isSealable(log, place.endOffset)) await this.#sealNext(log)
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
     const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
@@ -485,4 +492,10 @@ export class CheckpointWriter {
       this.#logger.limited(`checkpoint ${name}`, fields, 'could not write a checkpoint file')
     }
   }
+}
+
+/** Returns whether a log has an unsealed segment that is committed, and ends at `endOffset` or before. */
+function isSealable({ isClosed, unsealed, committedEnd }: PartitionLog, endOffset = Infinity): boolean {
+  const [oldest] = unsealed
+  return !isClosed && oldest !== undefined && oldest.segment.endOffset! <= Math.min(endOffset, committedEnd)
 }
