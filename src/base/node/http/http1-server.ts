@@ -232,6 +232,7 @@ export class Http1Server {
     }
     const start = (request: IncomingMessage, response: ServerResponse, isAsking: boolean) => {
       const { socket } = request
+      if (socket.destroyed) return
       const last = this.#lastRequests.get(socket)
       if (last?.response && (last.next || !mayHaveArrived(last.response)))
         return void this.#pieces.disconnect(socket)

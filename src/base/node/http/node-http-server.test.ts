@@ -469,6 +469,10 @@ describe.each([false, true])('a request with Upgrade (TLS: %s)', isTls => {
     expect(await send(...before, `${upgrade}\r\n${post}`, body)).not.toContain('/smuggled 0')
   })
 
+  test.each(['gzip', 'xchunked'])('and the transfer coding %s is not served', async coding => {
+    expect(await send(`${upgrade}transfer-encoding: ${coding}\r\n\r\n`, body)).toEqual([])
+  })
+
   test('does not hide that the next bytes are no request', async () => {
     expect(await send(`${upgrade}\r\n`, '\x01'.repeat(100))).toEqual(['/upgrade 0'])
   })

@@ -50,7 +50,10 @@ export function keepPaused(socket: Socket): void {
 }
 
 /** The server's `shouldUpgradeCallback`. Clients such as Java's offer `h2c` with ordinary requests. */
-export function declineUpgrade({ socket }: IncomingMessage): false {
+export function declineUpgrade({ socket, headers }: IncomingMessage): false {
+  // Without an upgrade, the parser refuses such a request. With one, it takes the body for the next request.
+  const coding = headers['transfer-encoding']
+  if (coding !== undefined && !/(?:^|,)[ \t]*chunked$/i.test(coding)) socket.destroy()
   upgrading.add(socket)
   return false
 }
