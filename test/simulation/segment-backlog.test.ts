@@ -14,9 +14,11 @@ import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
   cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
 
-async function shortenSegments(cluster: SimulatedCluster): Promise<void> {
-  const change = { name: 'segment.ms', operation: 'set', value: '500' } as const
-  expect(await alterConfigs(cluster.client, { type: 'topic', name: 't' }, [change])).toBeUndefined()
+async function shortenSegments(cluster: SimulatedCluster, settings: object = { 'segment.ms': 500 }) {
+  const changes = Object.entries(settings).map(
+    ([name, value]) => ({ name, operation: 'set', value: `${value}` }) as const,
+  )
+  expect(await alterConfigs(cluster.client, { type: 'topic', name: 't' }, changes)).toBeUndefined()
   await cluster.pause(500)
 }
 
@@ -62,4 +64,12 @@ test('a checkpoint ends although a log finishes segments faster than they are se
     void cluster.brokers.get(1)!.context.directories[0]!.checkpoint().then(done)
     for (let ago = 4_000; ago > 0 && done.mock.calls.length === 0; ago -= 4) await backfill(cluster, 4, ago)
     expect(done).toHaveBeenCalled()
+  }))
+
+test('a tiny index creates only a few segments', () =>
+  SimulatedCluster.playOn({ brokers: 1, services: [] }, async cluster => {
+    await cluster.createTopic('t', [[1]])
+    await shortenSegments(cluster, { 'segment.index.bytes': 4, 'index.interval.bytes': 0 })
+    await backfill(cluster, 800)
+    expect(partitionOn(cluster, 1)!.log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
   }))

@@ -41,7 +41,7 @@ const RELATIVE_OFFSET_MAX = 2 ** 31 - 1
 
 /** Number of bytes that a rebuild of the indexes checks in one turn of the event loop. */
 const REBUILD_BYTES = 256 << 10
-/** While this many finished segments of a log wait to be sealed, `segment.ms` begins no further one. */
+/** While this many finished segments of a log wait to be sealed, only its size begins a further one. */
 export const UNSEALED_SEGMENTS_MAX = 32
 /** Indexing a batch at a start takes at least as long as reading this many bytes. */
 const BATCH_COST_BYTES = 1 << 10
@@ -739,7 +739,8 @@ export class LogSegment {
  * too large, is too old, has a full index, or would span more than 2^31 offsets.
  *
  * A backfill, or a follower that catches up on a compacted log, can make a segment too old with every batch.
- * Sealing takes several syncs, and a checkpoint waits for them, so age counts only while sealing keeps up.
+ * Sealing takes several syncs, and a checkpoint waits for them, so age and indexes count only while
+ * sealing keeps up.
  */
 export function needsRoll(
   { settings, folder, unsealed }: { settings: LogSettings; folder: string; unsealed: readonly unknown[] },
@@ -749,13 +750,13 @@ export function needsRoll(
 ): boolean {
   if (active.sizeBytes === 0) return false
   const { segmentBytes, segmentMs, indexBytesMax } = settings
+  if (active.sizeBytes + batch.length > segmentBytes) return true
+  if (lastOffset - active.baseOffset > RELATIVE_OFFSET_MAX) return true
+  if (unsealed.length >= UNSEALED_SEGMENTS_MAX) return false
   return (
-    active.sizeBytes + batch.length > segmentBytes ||
     (active.firstTimestamp >= 0 &&
-      unsealed.length < UNSEALED_SEGMENTS_MAX &&
       maxTimestampOf(batch, 0) - active.firstTimestamp > segmentMs - jitterMs(settings, folder, active)) ||
-    active.indexBytes >= indexBytesMax ||
-    lastOffset - active.baseOffset > RELATIVE_OFFSET_MAX
+    active.indexBytes >= indexBytesMax
   )
 }
 
