@@ -176,3 +176,24 @@ test.each([
     expect(await fixture.consume('t')).toEqual([...values, 'next'])
   }),
 )
+
+test('a gap that no guard confirms is not uploaded, even if compaction has covered it', () =>
+  TierFixture.play(
+    async fixture => {
+      const { cluster } = fixture
+      await fixture.createTopic('t', { 'remote.storage.enable': false })
+      for (const value of ['kept', 'lost']) await fixture.produce('t', [value])
+      await cluster.pause(3_000)
+      await keepBatches(cluster, 1, 't', [0])
+      const { log } = fixture.leader('t')
+      log.markCleaned(2)
+      await cluster.brokers.get(1)!.close()
+      await replaceFile(cluster.hosts.get(1)!.disk, log.segments[0]!.file('.guard'), Buffer.alloc(0))
+      await cluster.start(1)
+      await fixture.alter('t', { 'remote.storage.enable': true })
+      await cluster.pause(10_000)
+      expect(fixture.leader('t').tier!.record.endOffset).toBeLessThan(2)
+      expect(fixture.problemOf()).toContain('no guard explains')
+    },
+    { logger: silentLogger },
+  ))

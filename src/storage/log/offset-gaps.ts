@@ -34,7 +34,8 @@ export async function isEndGap(log: ReadableLog, from: number, to: number): Prom
  * is. If a later batch must decide, this costs a second read.
  */
 export async function isGap(log: CleanedLog, from: number, to: number): Promise<boolean> {
-  if (to <= Math.min(log.cleanedTo, log.committedEnd) || (await isEndGap(log, from, to))) return true
+  // In this order, because a compacted segment may also have lost batches.
+  if ((await isEndGap(log, from, to)) || to <= Math.min(log.cleanedTo, log.committedEnd)) return true
   if (to >= log.committedEnd) return false
   const { parts, refs } = await readLog(log, from, 1, log.committedEnd, true)
   const beginsLater = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
