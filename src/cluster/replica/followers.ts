@@ -245,7 +245,9 @@ export class Followers {
       const isReady = progress && this.#watch.isCaughtUp(id, progress, end, since)
       return isReady && this.#options.isAlive(nodeOf(id)) ? nodeOf(id) : []
     })
-    return [...this.#inSync, ...learners]
+    // `#inSync` may be older than the voters, and name a broker that now has a learner instead.
+    const voting = this.#group.voters.members.map(nodeOf)
+    return [...this.#inSync.filter(id => voting.includes(id)), ...learners]
   }
 
   #setInSync(nodes: readonly number[]): void {
