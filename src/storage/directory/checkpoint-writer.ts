@@ -249,7 +249,7 @@ export class CheckpointWriter {
       sequence,
       isClean,
       ...this.#facts(),
-      replicas: [...this.#catalogue.replicas],
+      replicas: this.#catalogue.describe(),
     }))
     this.#journal.release(sequence)
     for (const { log, offset } of obsolete) {

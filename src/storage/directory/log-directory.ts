@@ -407,7 +407,7 @@ export class LogDirectory {
     if (isUnread) Object.assign(after, { hasFolder: true, isUnread })
     if (this.#isStarted && !known)
       await this.#catalogue.add(after, { hasFiles: isUnread, waitsForRoom: true })
-    else this.#catalogue.set(after)
+    else this.#catalogue.keep(after)
     if (this.#hasForgotten && !this.#isStarted) this.markLost(log)
     this.#logs.set(key, log)
     return log

@@ -61,7 +61,10 @@ export class ReplicaCatalogue {
   constructor(checkpoint: DirectoryCheckpoint | undefined, entriesByKey: Map<string, JournalEntry[]>) {
     this.#followedTo = checkpoint?.followedTo ?? -1
     this.#started.promise.catch(() => {}) // perhaps no caller waits for it
-    for (const replica of checkpoint?.replicas ?? []) this.#replicas.set(identityKey(replica), replica)
+    for (const { isRemoved, ...replica } of checkpoint?.replicas ?? []) {
+      this.set(replica)
+      if (isRemoved) this.markRemoved(replica)
+    }
     for (const [key, entries] of entriesByKey) {
       for (const entry of entries) this.#learn(key, entry)
       const removedAt = entries.findLastIndex(({ kind }) => kind === JournalEntryKind.REMOVED)
@@ -113,6 +116,14 @@ export class ReplicaCatalogue {
     return this.#replicas.values()
   }
 
+  /**
+   * Returns the entries for a checkpoint. That frees the notes of removals, without which a start would take
+   * the successor of a removed replica for that replica.
+   */
+  describe(): ReplicaCheckpoint[] {
+    return Array.from(this.replicas, one => (this.isRemoved(one) ? { ...one, isRemoved: true } : one))
+  }
+
   find(identity: LogIdentity): ReplicaCheckpoint | undefined {
     return this.#replicas.get(identityKey(identity))
   }
@@ -127,6 +138,12 @@ export class ReplicaCatalogue {
     this.#replicas.set(identityKey(replica), replica)
   }
 
+  /** Works like `set`, for a replica that is in use, even if its removal had begun. */
+  keep(replica: ReplicaCheckpoint): void {
+    this.#removed.delete(identityKey(replica))
+    this.set(replica)
+  }
+
   /** Ensures that the next term of a replica is higher than `term`. The next checkpoint makes it durable. */
   skipTermsTo(identity: LogIdentity, term: number): void {
     const replica = this.find(identity)
@@ -139,7 +156,7 @@ export class ReplicaCatalogue {
     if (replica && replica.lost !== lost) this.set({ ...replica, lost })
   }
 
-  /** Remembers, until the next start, that a replica no longer belongs here. */
+  /** Notes that a replica no longer belongs here. The next checkpoint makes it durable. */
   markRemoved(identity: LogIdentity): void {
     this.#removed.add(identityKey(identity))
   }
@@ -184,8 +201,7 @@ export class ReplicaCatalogue {
     { hasFiles, waitsForRoom }: { hasFiles: boolean; waitsForRoom: boolean },
   ) {
     const { term: epoch, offset } = replica.addedAt ?? NOT_FOLLOWED
-    this.#removed.delete(identityKey(replica))
-    this.set(replica)
+    this.keep(replica)
     this.#follow(offset)
     const kind = hasFiles ? JournalEntryKind.PLACED : JournalEntryKind.ADDED
     const bytes = hasFiles ? formatReplica(replica) : Buffer.from(replica.topic)

@@ -119,6 +119,8 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
    * Undefined if the log was never compacted.
    */
   cleanedTo?: number
+  /** Set only in the checkpoint file, if the removal of the replica had begun but not ended. */
+  isRemoved?: boolean
   /**
    * End offset that the original log is known to have reached. Set only while a copy of a log directory is
    * being restored (`restore-copy.ts`).
