@@ -336,7 +336,7 @@ export class CheckpointWriter {
     return turn
   }
 
-  /** Each segment takes a turn of its own, so that a log which keeps rolling cannot hold a checkpoint back. */
+  /** Each segment takes a turn of its own, so that a log which keeps rolling cannot block a checkpoint. */
   #sealNext(log: PartitionLog): Promise<void> {
     const sealOldest = async () => {
       if (!isSealable(log)) return
