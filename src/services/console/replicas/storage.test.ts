@@ -23,6 +23,7 @@ async function fill({ cluster }: ConsoleFixture, config: Record<string, string>,
     const record = { key: Buffer.from('k'), value: Buffer.from('v'), headers: [], timestamp: now - ageMs }
     await producer.send('orders', record)
     await producer.flush()
+    await cluster.pause(50) // `segment.ms` has an effect only while the finished segments are sealed in time
   }
 }
 
