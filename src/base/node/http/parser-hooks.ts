@@ -15,6 +15,8 @@ interface Parser {
 type ParsedSocket = Socket & { parser?: Parser | null }
 
 const READ_BYTES_MAX = 64 << 10
+/** Node 22 obeys the headers after this many names and values, but does not list them. */
+const LISTED_HEADER_PARTS_MAX = 2_000
 /** The connections that have sent a request with `Upgrade`. */
 const upgrading = new WeakSet<Socket>()
 
@@ -50,10 +52,11 @@ export function keepPaused(socket: Socket): void {
 }
 
 /** The server's `shouldUpgradeCallback`. Clients such as Java's offer `h2c` with ordinary requests. */
-export function declineUpgrade({ socket, headers }: IncomingMessage): false {
+export function declineUpgrade({ socket, headers, rawHeaders }: IncomingMessage): false {
   // Without an upgrade, the parser refuses such a request. With one, it takes the body for the next request.
   const coding = headers['transfer-encoding']
   if (coding !== undefined && !/(?:^|,)[ \t]*chunked$/i.test(coding)) socket.destroy()
+  if (rawHeaders.length >= LISTED_HEADER_PARTS_MAX) socket.destroy()
   upgrading.add(socket)
   return false
 }
