@@ -16,6 +16,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { LogEnvironment } from '../../storage/log/log-environment.ts'
 import { type LogSegment, SegmentGoneError } from '../../storage/log/log-segment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -90,6 +91,7 @@ export class SegmentRepairs {
         // The read may be part of an event of the replica, which must end before a hand-over.
         this.#options.clock.soon(() => this.#found(environment, directory.findLog(identity), baseOffset))
       }
+      environment.isReplaceable = identity => this.#isReplaceable(identity)
       for (const log of directory.logs)
         for (const { baseOffset } of log.damagedSegments) this.#found(environment, log, baseOffset)
     }
@@ -178,7 +180,8 @@ export class SegmentRepairs {
     const { clock, logger, quorum } = this.#options
     const { log, segment, environment } = repair
     const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker is shutting down')) : undefined)
-    if (!repair.damage || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
+    const acceptsGap = repair.damage?.isUnprovenGap && !this.#isReplaceable(log.identity)
+    if (!repair.damage || acceptsGap || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
       const damage = await verifySegment(log, environment, segment, pace)
       if (damage && !repair.damage) this.#report(repair, damage)
       Object.assign(repair, { damage, verifiedAt: clock.mono() })
@@ -210,6 +213,15 @@ export class SegmentRepairs {
       this.#transferLeadership(repair) // a leader cannot leave the voters
     }
     return this.#postpone(repair, obstacle)
+  }
+
+  /** Peers that are down count too: they may return, and an accepted gap is final. */
+  #isReplaceable(group: LogIdentity): boolean {
+    const { quorum } = this.#options
+    const replica = quorum?.replicas.find(groupKey(group))
+    if (!quorum || !replica) return false
+    const damaged = quorum.patchPeers.damagedIn(group)
+    return isMajority(replica.voters, id => id !== replica.id && !damaged.includes(nodeOf(id)))
   }
 
   #reachesMajorityOfOthers({ id: own, voters }: Replica): boolean {

@@ -61,6 +61,15 @@ export class DamagedSegments {
     return damaged
   }
 
+  /**
+   * Returns an error if the batches of a segment end early at `offset`, and its guard is too damaged to say
+   * whether compaction removed the rest. Such a gap is accepted only if no better copy can replace this one.
+   */
+  async findUnprovenGap(segment: LogSegment, offset: number): Promise<CorruptionError | undefined> {
+    if (offset >= (segment.endOffset ?? 0) || !(await segment.hasDamagedGuard())) return undefined
+    return this.#environment.isReplaceable?.(this.#log.identity) ? unprovenGap(segment, offset) : undefined
+  }
+
   /** Called when a segment is whole again, or no longer belongs to the log. */
   delete(segment: LogSegment): void {
     if (!this.#damage?.segments.delete(segment) || this.#damage.segments.size > 0) return
@@ -72,6 +81,11 @@ export class DamagedSegments {
   whenRepaired(): Promise<void> | undefined {
     return this.#damage?.repaired.promise
   }
+}
+
+/** Returns the error for offsets that are missing at the end of a segment whose guard is damaged. */
+export function unprovenGap({ path, sizeBytes }: LogSegment, offset: number): CorruptionError {
+  return new CorruptionError(path, sizeBytes, `no guard explains why offset ${offset} is missing`)
 }
 
 /** Returns whether an error says that stored bytes are wrong or lost, so that another try would not help. */

@@ -219,12 +219,13 @@ async function readSegment(
 ): Promise<FileSlice> {
   const fileEnd = log.readableEnd(segment)
   const slice: FileSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset, isBlocked: false }
-  if (fileEnd === 0 && segment.baseOffset > offset) return atEnd(segment, fileEnd, segment.baseOffset, slice)
+  if (fileEnd === 0 && segment.baseOffset > offset)
+    return atEnd(log, segment, fileEnd, segment.baseOffset, slice)
   const expected = segment.findNext(offset)
   const known = offset === segment.baseOffset && fileEnd >= BATCH_HEADER_BYTES ? 0 : expected
   const position = known ?? (await findBatch(segment, fileEnd, offset))
   if (position === undefined || position + BATCH_HEADER_BYTES > fileEnd)
-    return atEnd(segment, fileEnd, offset, slice)
+    return atEnd(log, segment, fileEnd, offset, slice)
   if (position + Math.max(bytesMax, PROBE_BYTES) < fileEnd) await segment.loadOffsetIndex()
   const length = lengthToRead(segment, position, fileEnd, bytesMax)
   const first = known === undefined ? -1 : offset
@@ -268,12 +269,15 @@ function addPiece(
  * offset.
  */
 async function atEnd(
+  log: ReadableLog,
   segment: LogSegment,
   fileEnd: number,
   offset: number,
   empty: FileSlice,
 ): Promise<FileSlice> {
-  const lostEnd = fileEnd === segment.sizeBytes && (await segment.findLostEnd(offset))
+  if (fileEnd !== segment.sizeBytes) return empty
+  const lostEnd =
+    (await segment.findLostEnd(offset)) ?? (await log.damagedSegments.findUnprovenGap(segment, offset))
   if (lostEnd) throw lostEnd
   return empty
 }

@@ -12,7 +12,7 @@
  *   retention and searches would pass over the lost records, which other replicas may still have.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import { CorruptionError, type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'
+import { CorruptionError, type Disk, readIfExists, removeIfExists, replaceFile } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -381,6 +381,12 @@ export class LogSegment {
    */
   async writeGuard(): Promise<void> {
     await writeGuard(this.#environment, this)
+    this.#guard = undefined
+  }
+
+  /** Creates a guard that counts as damaged: it allows gaps between the batches, but confirms no end. */
+  async writeEmptyGuard(): Promise<void> {
+    await replaceFile(this.#environment.disk, this.file('.guard'), Buffer.alloc(0))
     this.#guard = undefined
   }
 

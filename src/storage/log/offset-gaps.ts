@@ -2,8 +2,8 @@
  * Recognizes offsets that have no batch: after compaction, a salvage, a restore, or the garbage collection of
  * 1.0.0-rc.1. Whoever waits for the end of such a gap must pass it, because no later batch may ever follow.
  */
-import { CorruptionError } from '../../base/disk.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
+import { unprovenGap } from './damaged-segments.ts'
 import { type ReadableLog, readLog } from './log-reader.ts'
 import { findSegmentAt, segmentsFrom } from './segment-search.ts'
 
@@ -19,12 +19,7 @@ export async function isEndGap(log: ReadableLog, from: number, to: number): Prom
   for (const segment of segmentsFrom(log.segments, from)) {
     if (segment.baseOffset >= to) break
     if (!(await segment.mayHaveGaps())) return false
-    if (await segment.hasDamagedGuard())
-      throw new CorruptionError(
-        segment.path,
-        segment.sizeBytes,
-        `no guard explains why offset ${from} is missing`,
-      )
+    if (await segment.hasDamagedGuard()) throw unprovenGap(segment, from)
   }
   return true
 }

@@ -3,6 +3,7 @@
  *
  * The batches get the checks of a read (`checked-batches.ts`). The indexes and the guard are derived from the
  * batches. If these are whole, wrong indexes and a damaged guard are therefore written again, without a peer.
+ * The exception is a guard that would vouch for a gap at the segment's end, while peers have a better copy.
  */
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
 import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
@@ -26,6 +27,8 @@ export interface SegmentDamage extends BatchBoundary {
   readonly reason: string
   /** True if a whole read has failed. The damage may then be in a later batch. */
   readonly isApproximate?: boolean
+  /** True if this counts as damage only for as long as other replicas can replace this one. */
+  readonly isUnprovenGap?: boolean
 }
 
 /** Called before each read with its size in bytes. It delays the read, or throws to end the work. */
@@ -71,7 +74,9 @@ export async function verifySegment(
       indexes?.visit(batch)
     },
   })
+  const gap = damage ? undefined : await log.damagedSegments.findUnprovenGap(segment, batchesEnd)
   if (segment.isDeleted || log.isClosed) throw new SegmentGoneError(segment.path)
+  if (gap) return { position: gap.position, offset: batchesEnd, reason: gap.reason, isUnprovenGap: true }
   if (damage || log.isPinned) return damage
   if (!indexes) {
     if (segment === log.active && segment.lacksIndexes) log.roll() // only a closed segment gets new ones

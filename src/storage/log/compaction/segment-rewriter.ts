@@ -293,6 +293,11 @@ export class SegmentRewriter {
     const end = await segment.expectedEnd(next)
     if (Math.max(end, this.#log.startOffset) < (segment.endOffset ?? 0))
       throw new CorruptionError(segment.path, segment.sizeBytes, `offset ${end} is missing`)
+    const gap = await this.#log.damagedSegments.findUnprovenGap(
+      segment,
+      Math.max(next, this.#log.startOffset),
+    )
+    if (gap) throw gap
   }
 
   /**

@@ -302,7 +302,10 @@ class Recovery {
         )
       }
     }
-    await restoreGuards(this.#environment, this.#segments, names, checkpoint.cleanedTo ?? 0)
+    await restoreGuards(this.#environment, this.#segments, names, {
+      cleanedTo: checkpoint.cleanedTo ?? 0,
+      isAlone: this.#input.isAlone,
+    })
   }
 
   /**

@@ -165,13 +165,13 @@ export async function findProducers(
 
 /**
  * Creates missing guards (files with checksums) of compacted segments. In a segment without a guard, missing
- * offsets would count as damage.
+ * offsets would count as damage. No guard confirms a gap at a segment's end that other replicas may fill.
  */
 export async function restoreGuards(
   environment: LogEnvironment,
   segments: readonly LogSegment[],
   names: readonly string[],
-  cleanedTo: number,
+  { cleanedTo, isAlone }: { cleanedTo: number; isAlone: boolean },
 ): Promise<void> {
   for (const segment of segments.slice(0, -1)) {
     const name = segmentName(segment.baseOffset, '.guard')
@@ -181,6 +181,10 @@ export async function restoreGuards(
       const damage = findCorruption(buffer, at, buffer.length)
       if (damage) throw new CorruptionError(segment.path, position, damage)
       batchesEnd = lastOffsetOf(buffer, at) + 1
+    }
+    if (!isAlone && batchesEnd < segment.endOffset!) {
+      await segment.writeEmptyGuard()
+      continue
     }
     await segment.writeGuard()
     warnOfUnprovenGap(environment, segment, batchesEnd)
