@@ -473,6 +473,13 @@ describe.each([false, true])('a request with Upgrade (TLS: %s)', isTls => {
     expect(await send(`${upgrade}transfer-encoding: ${coding}\r\n\r\n`, body)).toEqual([])
   })
 
+  test.each([
+    ['Upgrade', `${upgrade}${'a: b\r\n'.repeat(1_100)}transfer-encoding: gzip\r\n\r\n`],
+    ['no Upgrade', `POST / HTTP/1.1\r\nhost: a\r\n${'a: b\r\n'.repeat(1_100)}${length}`],
+  ])('or %s cannot hide its body behind a thousand headers', async (_, head) => {
+    expect(await send(head + body)).toEqual([])
+  })
+
   test('does not hide that the next bytes are no request', async () => {
     expect(await send(`${upgrade}\r\n`, '\x01'.repeat(100))).toEqual(['/upgrade 0'])
   })

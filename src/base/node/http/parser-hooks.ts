@@ -15,7 +15,6 @@ interface Parser {
 type ParsedSocket = Socket & { parser?: Parser | null }
 
 const READ_BYTES_MAX = 64 << 10
-/** Node 22 obeys the headers after this many names and values, but does not list them. */
 const LISTED_HEADER_PARTS_MAX = 2_000
 /** The connections that have sent a request with `Upgrade`. */
 const upgrading = new WeakSet<Socket>()
@@ -51,12 +50,19 @@ export function keepPaused(socket: Socket): void {
   socket.on('resume', () => socket.isPaused() && socket.emit('pause'))
 }
 
+/**
+ * Node 22 obeys the headers after the first thousand, but does not list them, so that the length of a body
+ * could be hidden. Later versions refuse such a request.
+ */
+export function hasUnlistedHeaders({ rawHeaders }: IncomingMessage): boolean {
+  return rawHeaders.length >= LISTED_HEADER_PARTS_MAX
+}
+
 /** The server's `shouldUpgradeCallback`. Clients such as Java's offer `h2c` with ordinary requests. */
-export function declineUpgrade({ socket, headers, rawHeaders }: IncomingMessage): false {
+export function declineUpgrade({ socket, headers }: IncomingMessage): false {
   // Without an upgrade, the parser refuses such a request. With one, it takes the body for the next request.
   const coding = headers['transfer-encoding']
   if (coding !== undefined && !/(?:^|,)[ \t]*chunked$/i.test(coding)) socket.destroy()
-  if (rawHeaders.length >= LISTED_HEADER_PARTS_MAX) socket.destroy()
   upgrading.add(socket)
   return false
 }
