@@ -245,9 +245,13 @@ export class Followers {
       const isReady = progress && this.#watch.isCaughtUp(id, progress, end, since)
       return isReady && this.#options.isAlive(nodeOf(id)) ? nodeOf(id) : []
     })
-    // `#inSync` may be older than the voters, and name a broker that now has a learner instead.
+    return [...this.#inSync, ...learners]
+  }
+
+  /** Called when the voters have changed. A broker that was in sync may now have an empty learner instead. */
+  dropFormerVoters(): void {
     const voting = this.#group.voters.members.map(nodeOf)
-    return [...this.#inSync.filter(id => voting.includes(id)), ...learners]
+    this.#setInSync(this.#inSync.filter(id => voting.includes(id)))
   }
 
   #setInSync(nodes: readonly number[]): void {

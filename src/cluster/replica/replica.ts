@@ -506,10 +506,11 @@ export class Replica {
       this.#tryAgain?.()
       return
     }
-    const { majorityEnd } = this.#group
+    const { majorityEnd, voters } = this.#group
     const output = event()
     invariant(this.#group.majorityEnd >= majorityEnd, 'the commit never goes back')
     this.#carryOut(output, received)
+    if (this.#group.voters !== voters) this.followers?.dropFormerVoters()
     this.#settle()
   }
 
