@@ -485,8 +485,9 @@ export class Partitions {
     const directory = home.directory ?? this.#directories[0]!
     this.#placed.delete(directory)
     directory.claim(identity)
-    if (isPredecessor(directory.hardStateOf(identity), own, votersOf(topic.partitions[index]!)))
-      await directory.finishRemoval(identity)
+    const voters = votersOf(topic.partitions[index]!)
+    const hasPredecessor = () => isPredecessor(directory.hardStateOf(identity), own, voters)
+    if (hasPredecessor()) await directory.finishRemoval(identity)
     const { log: settings, rules, hasReadLeases } = this.#settingsOf(topic.name)
     // If an earlier attempt failed at another partition of the topic, this log is already open.
     const log =
@@ -496,9 +497,8 @@ export class Partitions {
       const missing = own.directoryId === ZERO_UUID ? 'unknown' : own.directoryId
       takeAbsentOffline(log, missing, directory.environment.logger)
     }
-    const voters = votersOf(topic.partitions[index]!)
     // If the broker was down while the replica left and returned, `#replace` has not removed its old log.
-    if (isPredecessor(directory.hardStateOf(identity), own, voters)) directory.markLost(log)
+    if (hasPredecessor()) directory.markLost(log)
     // All partitions that only this node has share one object, because there can be very many of them.
     const isAlone = voters.version === 0 && voters.members.join() === this.#alone.members[0]
     const replica = new Replica(

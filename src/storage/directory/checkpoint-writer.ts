@@ -319,7 +319,7 @@ export class CheckpointWriter {
   async #sealAll(log: PartitionLog): Promise<void> {
     this.#sealing.add(log)
     try {
-      while (isSealable(log)) await this.#sealNext(log)
+      while (log.isSealable()) await this.#sealNext(log)
     } finally {
       this.#sealing.delete(log)
     }
@@ -339,7 +339,7 @@ export class CheckpointWriter {
   /** Each segment takes a turn of its own, so that a log which keeps rolling cannot block a checkpoint. */
   #sealNext(log: PartitionLog): Promise<void> {
     const sealOldest = async () => {
-      if (!isSealable(log)) return
+      if (!log.isSealable()) return
       const next = log.unsealed[0]!
       const { segment, snapshot } = next
       if (!segment.isDeleted) {
@@ -398,7 +398,7 @@ export class CheckpointWriter {
     const rows = snapshot && log.producers.earlierBatchesAt(place.endOffset)
     const earlierBatches = rows?.length ? rows : undefined
     await log.sync()
-    while (isSealable(log, place.endOffset)) await this.#sealNext(log)
+    while (log.isSealable(place.endOffset)) await this.#sealNext(log)
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
     const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
@@ -492,10 +492,4 @@ export class CheckpointWriter {
       this.#logger.limited(`checkpoint ${name}`, fields, 'could not write a checkpoint file')
     }
   }
-}
-
-/** Returns whether a log has an unsealed segment that is committed, and ends at `endOffset` or before. */
-function isSealable({ isClosed, unsealed, committedEnd }: PartitionLog, endOffset = Infinity): boolean {
-  const [oldest] = unsealed
-  return !isClosed && oldest !== undefined && oldest.segment.endOffset! <= Math.min(endOffset, committedEnd)
 }

@@ -653,6 +653,12 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     this.#isDirty = true
   }
 
+  /** Returns whether the first segment in `unsealed` is committed, and ends at `endOffset` or before. */
+  isSealable(endOffset = Infinity): boolean {
+    const oldestEnd = this.#unsealed[0]?.segment.endOffset
+    return !this.isClosed && oldestEnd !== undefined && oldestEnd <= Math.min(endOffset, this.committedEnd)
+  }
+
   /** Called when the files of the first segment in `unsealed` are complete. */
   markSealed(sealed: UnsealedSegment): void {
     if (this.#unsealed[0] === sealed) this.#unsealed.shift()
@@ -701,8 +707,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   #reportSealable(): void {
-    const [next] = this.#unsealed
-    if (next && next.segment.endOffset! <= this.committedEnd) this.onSealable()
+    if (this.isSealable()) this.onSealable()
   }
 
   /** Starts a new segment although the active one is not full. Retention can then remove the old segment. */
