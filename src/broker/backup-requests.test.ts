@@ -266,7 +266,7 @@ describe('a broker alone', () => {
     playAlone(async cluster => {
       await createTopic(cluster, 'events')
       for (const key of ['a', 'b', 'c']) await write(cluster, 'events', key, '')
-      const { root } = cluster.brokers.get(1)!.context.cluster.partitions.require('events', 0).log
+      const { root } = cluster.partitionOn(1, 'events').log
       await cluster.brokers.get(1)!.close()
       const cutAt = { segment: 0, position: 100 }
       await repairPartition({ ...cluster.hosts.get(1)!.boot(), root, folder: 'events-0', cutAt })
@@ -402,7 +402,7 @@ describe('a cluster', () => {
   test('a backup names a replica that is lost, even if it is as long as its leader', () =>
     SimulatedCluster.play(async cluster => {
       await cluster.createTopic('t', [[2, 3, 1]])
-      const { log } = cluster.brokers.get(1)!.context.cluster.partitions.require('t', 0)
+      const { log } = cluster.partitionOn(1)
       for (const directory of cluster.brokers.get(1)!.context.directories)
         if (directory.root === log.root) directory.markLost(log)
       const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)

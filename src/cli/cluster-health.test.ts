@@ -146,7 +146,7 @@ test('a follower that only its leader cannot reach lags', () =>
     cluster.simulation.network.cut(`broker-${leader}`, `broker-${follower}`)
     await cluster.pause(5_000)
     const batch = buildBatch([{ key: null, value: 'x'.repeat(5_000), timestamp: 1 }])
-    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('t', 0)!
+    const partition = cluster.partitionOn(leader)
     await (await partition.append(batch, null)).done
     const seenBy = [1, 2, 3].find(nodeId => nodeId !== leader && nodeId !== follower)!
     await cluster.until(() => cluster.leadersOf('t', seenBy)[0] === leader)

@@ -74,7 +74,7 @@ test('what was written while the clock was behind is not old after the next star
       await cluster.produce('t', ['a'])
       await startAt(cluster, 1, 0)
       await cluster.pause(TRUSTED_MS)
-      const { logStartOffset } = cluster.brokers.get(1)!.context.cluster.partitions.require('t', 0)
+      const { logStartOffset } = cluster.partitionOn(1)
       expect([await count(s3), logStartOffset, reasonOf(cluster, 1)]).toEqual([ALL, 0, undefined])
     },
     { settings: { ...settings, 'log.message.timestamp.type': 'LogAppendTime' } },
@@ -87,7 +87,7 @@ test('a broker that joins with its clock ahead deletes nothing, and health says 
       await cluster.createTopic('t', [[4, 1, 2]])
       await cluster.produce('t', ['a'])
       await cluster.pause(2_000)
-      expect(cluster.brokers.get(4)!.context.cluster.partitions.require('t', 0).logStartOffset).toBe(0)
+      expect(cluster.partitionOn(4).logStartOffset).toBe(0)
       expect(reasonOf(cluster, 4)).toMatch(/the clock on node 1, 2, 3 is up to \d+ min behind/)
       cluster.hosts.get(4)!.clock.leap(-WRONG_MS)
       await cluster.until(() => reasonOf(cluster, 4) === undefined)

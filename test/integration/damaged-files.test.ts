@@ -134,7 +134,7 @@ class Scene {
   }
 
   #partition(topic: string, nodeId = 1) {
-    const partition = this.cluster.brokers.get(nodeId)!.context.cluster.partitions.require(topic, 0)
+    const partition = this.cluster.partitionOn(nodeId, topic)
     partition.log.requireUsable()
     return partition
   }

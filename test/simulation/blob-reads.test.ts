@@ -51,7 +51,7 @@ class Blocks {
   }
 
   get log() {
-    return this.cluster.brokers.get(1)!.context.cluster.partitions.find('__volume.v', 0)!.log
+    return this.cluster.partitionOn(1, '__volume.v').log
   }
 
   async put(first: number, count: number, size = BLOCK): Promise<void> {

@@ -9,7 +9,6 @@ import { silentLogger } from '../../src/base/logger.ts'
 import { readLogBatches } from '../../src/broker/fetching/log-batches.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { IsolationLevel } from '../../src/cluster/partitions/partition.ts'
-import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
@@ -17,9 +16,6 @@ import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { QueueFixture } from '../support/fixtures/queue-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { TierFixture } from '../support/fixtures/tier-fixture.ts'
-
-const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
-  cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
 
 /** Writes two records while broker 3 sees only the first, and then removes the second from the others. */
 async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<void> {
@@ -46,7 +42,7 @@ async function keepBatches(cluster: SimulatedCluster, nodeId: number, topic: str
 
 /** Empties the guard of the first segment on broker 1, and starts all brokers. */
 async function damageGuard(cluster: SimulatedCluster): Promise<void> {
-  const guard = partitionOn(cluster, 1)!.log.segments[0]!.file('.guard')
+  const guard = cluster.partitionOn(1).log.segments[0]!.file('.guard')
   await cluster.brokers.get(1)!.close()
   await replaceFile(cluster.hosts.get(1)!.disk, guard, Buffer.alloc(0))
   await Promise.all([cluster.start(1), cluster.start(3)])
@@ -59,11 +55,10 @@ test.each([
   SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
     await leaveGap(cluster, replicas)
     await cluster.start(3)
-    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
-    await cluster.ask(2, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
-    await cluster.until(() => partitionOn(cluster, 3)?.replica.isServing === true, 5_000)
+    await cluster.reassign('t', [3])
+    await cluster.until(() => cluster.findPartition(3)?.replica.isServing === true, 5_000)
     await cluster.produce('t', ['next'])
-    const entries = await entriesOf(partitionOn(cluster, 3)!)
+    const entries = await entriesOf(cluster.partitionOn(3))
     expect(entries.map(({ offset, value }) => `${offset} ${value}`)).toEqual(['0 kept', '2 next'])
   }),
 )
@@ -73,17 +68,16 @@ test('a leader serves if its majority requires a follower that is behind the gap
     await leaveGap(cluster, [1, 2, 3])
     for (const nodeId of [1, 2]) cluster.hosts.get(nodeId)!.cutPower()
     await Promise.all([cluster.start(1), cluster.start(3)])
-    await cluster.until(() => [1, 3].some(nodeId => partitionOn(cluster, nodeId)?.replica.isServing), 5_000)
-    expect(partitionOn(cluster, 3)!.log.endOffset).toBe(2)
+    await cluster.until(() => [1, 3].some(nodeId => cluster.findPartition(nodeId)?.replica.isServing), 5_000)
+    expect(cluster.partitionOn(3).log.endOffset).toBe(2)
   }))
 
 test('a leader does not read again and again at a gap that no guard confirms', () =>
   SimulatedCluster.playOn({ brokers: 3, logger: silentLogger }, async cluster => {
     await leaveGap(cluster, [1])
     await damageGuard(cluster)
-    const read = vi.spyOn(partitionOn(cluster, 1)!.log, 'read')
-    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
-    await cluster.ask(2, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
+    const read = vi.spyOn(cluster.partitionOn(1).log, 'read')
+    await cluster.reassign('t', [3])
     await cluster.pause(2_000)
     expect(read.mock.calls.length).toBeGreaterThan(0)
     expect(read.mock.calls.length).toBeLessThan(50)
@@ -135,14 +129,14 @@ test('a read of committed records passes a gap up to an open transaction, and no
     await producer.send({ topic: 't', partition: 0 }, [Buffer.from('open')])
     await cluster.pause(3_000)
     await keepBatches(cluster, 1, 't', [0, 2])
-    const read = await partitionOn(cluster, 1)!.read(1, 1_000, IsolationLevel.READ_COMMITTED, true)
+    const read = await cluster.partitionOn(1).read(1, 1_000, IsolationLevel.READ_COMMITTED, true)
     expect(read).toMatchObject({ bytes: 0, nextOffset: 2 })
   }))
 
 test('the broker passes the gap when it looks for the record of a dead letter', () =>
   SimulatedCluster.playOn({ brokers: 3 }, async cluster => {
     await leaveGap(cluster, [1])
-    const read = await readLogBatches(partitionOn(cluster, 1)!, 1, 1_000)
+    const read = await readLogBatches(cluster.partitionOn(1), 1, 1_000)
     expect(read).toMatchObject({ batches: [], nextOffset: 2 })
   }))
 
@@ -150,8 +144,8 @@ test('a consumer does not skip a gap that no guard confirms', () =>
   SimulatedCluster.playOn({ brokers: 3, logger: silentLogger }, async cluster => {
     await leaveGap(cluster, [1])
     await damageGuard(cluster)
-    await cluster.until(() => partitionOn(cluster, 1)?.replica.isServing === true)
-    await expect(partitionOn(cluster, 1)!.read(1, 1_000, 0, true)).rejects.toThrow('no guard explains')
+    await cluster.until(() => cluster.findPartition(1)?.replica.isServing === true)
+    await expect(cluster.partitionOn(1).read(1, 1_000, 0, true)).rejects.toThrow('no guard explains')
   }))
 
 test.each([

@@ -126,7 +126,7 @@ test('a delete whose leader is cut off between two batches says that it may have
       '_schemas',
       versions.map(record => ({ ...record, timestamp })),
     )
-    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('_schemas', 0)!
+    const partition = cluster.partitionOn(leader, '_schemas')
     const others = cluster.nodes.filter(nodeId => nodeId !== leader)
     const appendAt = partition.appendAt.bind(partition)
     vi.spyOn(partition, 'appendAt')

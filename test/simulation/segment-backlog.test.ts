@@ -11,9 +11,6 @@ import { buildBatch } from '../../src/protocol/record.ts'
 import { UNSEALED_SEGMENTS_MAX } from '../../src/storage/log/log-segment.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
-const partitionOn = (cluster: SimulatedCluster, nodeId: number) =>
-  cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)
-
 async function shortenSegments(cluster: SimulatedCluster, settings: object = { 'segment.ms': 500 }) {
   const changes = Object.entries(settings).map(
     ([name, value]) => ({ name, operation: 'set', value: `${value}` }) as const,
@@ -26,7 +23,7 @@ async function shortenSegments(cluster: SimulatedCluster, settings: object = { '
 async function backfill(cluster: SimulatedCluster, count: number, agoSeconds = 0): Promise<void> {
   const firstMs = Math.floor(cluster.client.clock.wall()) - 1_000 * (count + agoSeconds)
   const batches = Array.from({ length: count }, (_, i) => buildBatch([{ timestamp: firstMs + 1_000 * i }]))
-  await Promise.all(batches.map(batch => partitionOn(cluster, 1)!.appendOwn(batch)))
+  await Promise.all(batches.map(batch => cluster.partitionOn(1).appendOwn(batch)))
 }
 
 describe.each([200, 800])('with %i batches that are more than segment.ms apart,', count => {
@@ -37,8 +34,8 @@ describe.each([200, 800])('with %i batches that are more than segment.ms apart,'
       await shortenSegments(cluster)
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2] }] }]
       await cluster.ask(1, AlterPartitionReassignments, { timeoutMs: 1_000, topics })
-      await cluster.until(() => partitionOn(cluster, 2)?.log.committedEnd === count)
-      expect(partitionOn(cluster, 2)!.log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
+      await cluster.until(() => cluster.findPartition(2)?.log.committedEnd === count)
+      expect(cluster.partitionOn(2).log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
     }))
 
   test('a leader creates only a few segments, and follows segment.ms again afterwards', () =>
@@ -46,7 +43,7 @@ describe.each([200, 800])('with %i batches that are more than segment.ms apart,'
       await cluster.createTopic('t', [[1]])
       await shortenSegments(cluster)
       await backfill(cluster, count, 10)
-      const { log } = partitionOn(cluster, 1)!
+      const { log } = cluster.partitionOn(1)
       const before = log.segments.length
       expect(before).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
       await cluster.until(() => log.unsealed.length === 0)
@@ -71,5 +68,5 @@ test('a tiny index creates only a few segments', () =>
     await cluster.createTopic('t', [[1]])
     await shortenSegments(cluster, { 'segment.index.bytes': 4, 'index.interval.bytes': 0 })
     await backfill(cluster, 800)
-    expect(partitionOn(cluster, 1)!.log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
+    expect(cluster.partitionOn(1).log.segments.length).toBeLessThan(2 * UNSEALED_SEGMENTS_MAX)
   }))

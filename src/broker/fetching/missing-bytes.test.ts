@@ -21,7 +21,7 @@ async function prepare(cluster: SimulatedCluster) {
     [1, 2, 3],
   ])
   const { clock } = cluster.client
-  const find = (index: number) => cluster.brokers.get(1)!.context.cluster.partitions.find('t', index)!
+  const find = (index: number) => cluster.findPartition(1, 't', index)!
   const partition = find(0)
   const append = async (bytes: number, index = 0) => {
     await find(index).appendOwn(buildBatch([{ value: 'x'.repeat(bytes), timestamp: clock.wall() }]))

@@ -33,8 +33,6 @@ test('the leader and its followers name the aborted transactions in their answer
   return SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2, 3]])
     const leader = cluster.leadersOf('t', 1)[0]!
-    const partitionOn = (nodeId: number) =>
-      cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
     const timestamp = cluster.client.clock.wall()
     for (const [producerId, isCommit] of [
       [7, false],
@@ -42,14 +40,16 @@ test('the leader and its followers name the aborted transactions in their answer
     ] as const) {
       const producer = { producerId, producerEpoch: 0 }
       const options = { ...producer, baseSequence: 0, isTransactional: true }
-      await partitionOn(leader).admit(producer, async () => {})
-      await partitionOn(leader).appendOwn(buildBatch([{ value: `of ${producerId}`, timestamp }], options))
+      await cluster.partitionOn(leader).admit(producer, async () => {})
+      await cluster
+        .partitionOn(leader)
+        .appendOwn(buildBatch([{ value: `of ${producerId}`, timestamp }], options))
       const end = { ...producer, isCommit, coordinatorEpoch: 0, hasNewEpoch: false }
-      await partitionOn(leader).endTransaction(end)
+      await cluster.partitionOn(leader).endTransaction(end)
     }
     const { topicId } = cluster.brokers.get(leader)!.context.cluster.metadata.findTopic('t')!
     for (const nodeId of [leader, (leader % 3) + 1]) {
-      await cluster.until(() => partitionOn(nodeId).highWatermark === 4)
+      await cluster.until(() => cluster.partitionOn(nodeId).highWatermark === 4)
       const fetch = async (isolationLevel: number, fetchOffset = 0) => {
         const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }]
         const rackId = nodeId === leader ? '' : `rack ${nodeId}`

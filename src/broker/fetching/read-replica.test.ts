@@ -5,7 +5,6 @@ import { expect, test } from 'vitest'
 import { valuesOf } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { PartitionFetcher } from '../../client/partition-fetcher.ts'
-import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -19,23 +18,20 @@ const rackAware = (nodeId: number) => ({
   'replica.selector.class': RACK_AWARE_SELECTOR as typeof RACK_AWARE_SELECTOR,
 })
 
-const partitionOn = (cluster: SimulatedCluster, nodeId: number): Partition =>
-  cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
-
 /** Creates a partition with some records. Returns its leader and one of its followers. */
 async function createPartition(cluster: SimulatedCluster, values: readonly string[]) {
   await cluster.createTopic('t', [NODES])
   const leader = cluster.leadersOf('t', 1)[0]!
   const follower = (leader % 3) + 1
-  await cluster.until(() => partitionOn(cluster, leader).replica.inSync.length === 3)
+  await cluster.until(() => cluster.partitionOn(leader).replica.inSync.length === 3)
   for (const value of values) await write(cluster, leader, value)
-  await cluster.until(() => partitionOn(cluster, follower).highWatermark === values.length)
+  await cluster.until(() => cluster.partitionOn(follower).highWatermark === values.length)
   return { leader, follower }
 }
 
 async function write(cluster: SimulatedCluster, leader: number, value: string): Promise<void> {
   const batch = buildBatch([{ value, timestamp: cluster.client.clock.wall() }])
-  await (await partitionOn(cluster, leader).append(batch, null)).done
+  await (await cluster.partitionOn(leader).append(batch, null)).done
 }
 
 /** Fetches from one broker, and returns what the response says about the partition. */
@@ -81,8 +77,8 @@ test('a follower never says that an offset is out of range, because only the lea
   SimulatedCluster.play(async cluster => {
     const { leader, follower } = await createPartition(cluster, ['a', 'b', 'c'])
     const rack = rackOf(follower)
-    await partitionOn(cluster, leader).deleteRecordsBefore(2)
-    await cluster.until(() => partitionOn(cluster, follower).logStartOffset === 2)
+    await cluster.partitionOn(leader).deleteRecordsBefore(2)
+    await cluster.until(() => cluster.partitionOn(follower).logStartOffset === 2)
     for (const offset of [1, 4]) {
       expect(await fetch(cluster, follower, { rack, offset })).toEqual(refused('OFFSET_NOT_AVAILABLE'))
       expect(await fetch(cluster, leader, { rack, offset })).toEqual(refused('OFFSET_OUT_OF_RANGE'))
@@ -159,7 +155,7 @@ test('a consumer misses nothing and repeats nothing when its follower and the le
       for (let i = 0; i < 20; i++) await write(cluster, cluster.leadersOf('t', alive)[0]!, 'x')
       if (victim === undefined) continue
       await cluster.start(victim)
-      await cluster.until(() => partitionOn(cluster, victim).replica.leaderId !== -1)
+      await cluster.until(() => cluster.partitionOn(victim).replica.leaderId !== -1)
     }
     await reading
     expect(offsets).toEqual(Array.from({ length: 60 }, (_, offset) => offset))

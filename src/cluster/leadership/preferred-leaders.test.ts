@@ -51,7 +51,7 @@ test('a leader serves clients again if its successor does not take over', () =>
     await cluster.until(() => cluster.leadersOf('t', 2)[0]! > 1)
     await cluster.start(1)
     const leader = cluster.leadersOf('t', 2)[0]!
-    const { replica } = cluster.brokers.get(leader)!.context.cluster.partitions.find('t', 0)!
+    const { replica } = cluster.partitionOn(leader)
     await cluster.until(() => replica.inSync.includes(1))
 
     cluster.hosts.get(1)!.clock.pause()

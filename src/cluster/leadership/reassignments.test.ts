@@ -15,8 +15,7 @@ import { ListPartitionReassignments } from '../../protocol/messages/list-partiti
 import { buildBatch } from '../../protocol/record.ts'
 import { ConfigResourceCode, isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
-const on = (cluster: SimulatedCluster, id: number) =>
-  cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
+const on = (cluster: SimulatedCluster, id: number) => cluster.findPartition(id)
 const nodes = (cluster: SimulatedCluster, id = 1) =>
   nodesOf(cluster.brokers.get(id)!.context.cluster.metadata.findTopic('t')!.partitions[0]!)
 

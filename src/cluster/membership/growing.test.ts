@@ -41,7 +41,7 @@ test('two brokers join a single one with its data, and get replicas', async () =
     await cluster.until(() => first.metadata.findTopic('__kv')!.partitions[0]!.voters.length === 3)
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2, 3] }] }]
     await cluster.ask(2, AlterPartitionReassignments, { topics, timeoutMs: 1_000 })
-    const on = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
+    const on = (id: number) => cluster.findPartition(id)
     for (const id of [1, 2, 3]) {
       await cluster.until(() => on(id)?.log.committedEnd === 21)
       expect(await entriesOf(on(id)!)).toHaveLength(21)

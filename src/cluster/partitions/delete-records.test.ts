@@ -64,9 +64,7 @@ test('all replicas delete records, also if nobody writes to the partition', () =
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2, 3]])
     const { clock } = cluster.client
-    const partitionOn = (nodeId: number) =>
-      cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
-    const leader = partitionOn(cluster.leadersOf('t', 1)[0]!)
+    const leader = cluster.partitionOn(cluster.leadersOf('t', 1)[0]!)
     const records = Array.from({ length: 10 }, () => ({ value: 'x', timestamp: clock.wall() }))
     await (await leader.append(buildBatch(records), null)).done
 
@@ -75,7 +73,7 @@ test('all replicas delete records, also if nobody writes to the partition', () =
       expect(await leader.deleteRecordsBefore(offset)).toBe(offset)
       expect(clock.mono() - begun).toBeLessThan(100)
       await cluster.until(
-        () => [1, 2, 3].every(nodeId => partitionOn(nodeId).log.startOffset === offset),
+        () => [1, 2, 3].every(nodeId => cluster.partitionOn(nodeId).log.startOffset === offset),
         100,
       )
       await cluster.pause(10_000)

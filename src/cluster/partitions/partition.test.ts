@@ -175,7 +175,7 @@ test('a producer that sends a batch again to a new leader does not store it twic
     const timestamp = cluster.client.clock.wall()
     const options = { producerId: 5, producerEpoch: 0, baseSequence: 0 }
     const appendTo = async (nodeId: number) => {
-      const partition = cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
+      const partition = cluster.partitionOn(nodeId)
       const answer = await partition.append(buildBatch([{ value: 'once', timestamp }], options), null)
       await answer.done
       return { offset: answer.baseOffset, end: partition.log.endOffset }
@@ -194,7 +194,7 @@ test('a batch that is sent again waits for as many replicas as the first time', 
     async cluster => {
       await cluster.createTopic('t', [[1, 2, 3]])
       await cluster.until(() => cluster.leadersOf('t', 1)[0] === 1)
-      const partition = cluster.brokers.get(1)!.context.cluster.partitions.find('t', 0)!
+      const partition = cluster.partitionOn(1)
       const timestamp = cluster.client.clock.wall()
       const options = { producerId: 5, producerEpoch: 0, baseSequence: 0 }
       for (const other of [1, 2]) cluster.simulation.network.cut('broker-3', `broker-${other}`)

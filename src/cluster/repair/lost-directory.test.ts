@@ -29,7 +29,7 @@ class Story {
   }
 
   on(id: number, topic: string) {
-    return this.cluster.brokers.get(id)!.context.cluster.partitions.find(topic, 0)
+    return this.cluster.findPartition(id, topic)
   }
 
   /** Creates a topic whose replica on the third broker is in the directory that stays. */

@@ -76,16 +76,13 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     )
   }
 
-  const ownReplica = ({ cluster }: TierFixture) =>
-    cluster.brokers.get(1)!.context.cluster.partitions.find('t', 0)
-
   test('a leader that has lost a batch skips nothing, and is rebuilt from its followers', () =>
     play(3, async fixture => {
-      const old = ownReplica(fixture)!.replica.id
+      const old = fixture.cluster.partitionOn(1).replica.id
       await damage(fixture, [1], { losesBatch: true })
-      await expect(entriesOf(ownReplica(fixture)!)).rejects.toThrow('no guard explains')
+      await expect(entriesOf(fixture.cluster.partitionOn(1))).rejects.toThrow('no guard explains')
       await fixture.cluster.until(() => {
-        const replica = ownReplica(fixture)?.replica
+        const replica = fixture.cluster.findPartition(1)?.replica
         return replica !== undefined && replica.id !== old && replica.voters.members.includes(replica.id)
       })
       await fixture.moveLeader('t', 1)
@@ -111,7 +108,7 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     play(brokers, async fixture => {
       await damage(fixture, nodeIds)
       const valuesOn = (nodeId: number) =>
-        entriesOf(fixture.cluster.brokers.get(nodeId)!.context.cluster.partitions.require('t', 0)).then(
+        entriesOf(fixture.cluster.partitionOn(nodeId)).then(
           entries => entries.map(({ value }) => value),
           String,
         )

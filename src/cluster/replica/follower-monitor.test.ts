@@ -32,12 +32,10 @@ test('a broker that comes back is in sync only when it has what it missed', { ta
     await cluster.createTopic('t', [[1, 2, 3]])
     const leaderId = cluster.leadersOf('t', 1)[0]!
     const away = (leaderId % 3) + 1
-    const partitionOn = (nodeId: number) =>
-      cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
-    const { log, replica } = partitionOn(leaderId)
+    const { log, replica } = cluster.partitionOn(leaderId)
     const write = async () => {
       const records = buildBatch([{ value: 'x'.repeat(500_000), timestamp: cluster.client.clock.wall() }])
-      await (await partitionOn(leaderId).append(records, null)).done
+      await (await cluster.partitionOn(leaderId).append(records, null)).done
     }
     await write()
     await cluster.until(() => replica.inSync.includes(away))

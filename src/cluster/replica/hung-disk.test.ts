@@ -7,7 +7,7 @@ test('a leader whose disk hangs lets another broker take over', () =>
     await cluster.createTopic('t', [[1, 2, 3]])
     await cluster.until(() => cluster.leadersOf('t', 1)[0] === 1)
     const append = async (nodeId: number, value: string) => {
-      const partition = cluster.brokers.get(nodeId)!.context.cluster.partitions.find('t', 0)!
+      const partition = cluster.partitionOn(nodeId)
       const timestamp = cluster.client.clock.wall()
       await (await partition.append(buildBatch([{ value, timestamp }]), null)).done
     }
@@ -23,6 +23,6 @@ test('a leader whose disk hangs lets another broker take over', () =>
 
     heal()
     healed.resolve()
-    const logOf = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)!.log
+    const logOf = (id: number) => cluster.partitionOn(id).log
     await cluster.until(() => logOf(1).committedEnd === logOf(2).committedEnd)
   }))

@@ -49,7 +49,7 @@ test('a leader that was paused and replaced does not answer with what it knew', 
     const other = (old % 3) + 1
     await cluster.until(() => ![old, -1].includes(cluster.leadersOf('t', other)[0]!))
     const leader = cluster.leadersOf('t', other)[0]!
-    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('t', 0)!
+    const partition = cluster.partitionOn(leader)
     const timestamp = cluster.client.clock.wall()
     await (await partition.append(buildBatch([{ value: 'new', timestamp }]), null)).done
 
@@ -60,7 +60,7 @@ test('a leader that was paused and replaced does not answer with what it knew', 
 test('a leader that is cut off reports no gap in the sequence of a producer, which its successor may have filled', () =>
   SimulatedCluster.play(async cluster => {
     const leader = await createPartition(cluster)
-    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.require('t', 0)
+    const partition = cluster.partitionOn(leader)
     const append = async (baseSequence: number) => {
       const records = [{ value: 'x', timestamp: cluster.client.clock.wall() }]
       await (
@@ -88,7 +88,7 @@ test.each([
   ['the learner of a sole voter', [1], -1],
 ])('%s judges no sequence, and acknowledges no duplicate', (_, replicas, acks) =>
   SimulatedCluster.play(async cluster => {
-    const on = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
+    const on = (id: number) => cluster.findPartition(id)
     const append = async (id: number, baseSequence: number) => {
       const records = [{ value: 'x', timestamp: cluster.client.clock.wall() }]
       const batch = buildBatch(records, { producerId: 7, producerEpoch: 0, baseSequence })

@@ -142,7 +142,7 @@ test('a leader that is cut off tells nobody of a schema that it could not commit
     await fixture.register(1, 'first', '"string"')
     const { leader, cluster } = fixture
     const others = othersThan(leader)
-    const partition = cluster.brokers.get(leader)!.context.cluster.partitions.find('_schemas', 0)!
+    const partition = cluster.partitionOn(leader, '_schemas')
     const appendAt = partition.appendAt.bind(partition)
     vi.spyOn(partition, 'appendAt').mockImplementationOnce((...parts) => {
       for (const other of others) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
@@ -266,7 +266,7 @@ test('ids jump after the beginning of the topic was deleted', () =>
   play(async fixture => {
     const { cluster } = fixture
     await fixture.register(1, 'orders', '"int"')
-    const partition = cluster.brokers.get(fixture.leader)!.context.cluster.partitions.require('_schemas', 0)
+    const partition = cluster.partitionOn(fixture.leader, '_schemas')
     await partition.deleteRecordsBefore(1, { ignoresPolicy: true })
     await restartAll(cluster)
     expect((await fixture.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)

@@ -57,7 +57,7 @@ async function schedule(
 }
 
 function isTransactionOpen({ cluster }: ScheduledQueue): boolean {
-  const { log } = cluster.brokers.get(1)!.context.cluster.partitions.require('jobs', 0)
+  const { log } = cluster.partitionOn(1, 'jobs')
   return Array.from(log.producers.inTransaction()).length > 0
 }
 

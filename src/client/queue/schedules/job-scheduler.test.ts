@@ -130,7 +130,7 @@ test('the job of a transaction that a crash has aborted runs only once', () =>
     await queue.add({ value: 'once', delayMs: 5_000 })
     await fixture.work('dying')
     await using _worker = await fixture.work('surviving', { schedules: false })
-    const { log } = fixture.cluster.brokers.get(1)!.context.cluster.partitions.require('jobs', 0)
+    const { log } = fixture.cluster.partitionOn(1, 'jobs')
     while (log.endOffset === 0) await fixture.cluster.pause(0.2)
     fixture.host('dying').kill()
     await using _successor = await fixture.work('successor')

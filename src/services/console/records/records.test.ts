@@ -230,7 +230,7 @@ describe('if a partition ends before the offset that it has reported', () => {
     ConsoleFixture.play(async fixture => {
       await fixture.createTopic('t')
       await fixture.produce('t', ['a'])
-      await story(fixture, fixture.cluster.brokers.get(1)!.context.cluster.partitions.require('t', 0))
+      await story(fixture, fixture.cluster.partitionOn(1))
     })
 
   test('a search waits for the last stable offset', () =>
@@ -282,8 +282,7 @@ describe('a long search on a follower', () => {
       },
       { brokers: 3, users: { ann: ['READ TOPIC t'] } },
     )
-  const partitionOn = ({ cluster }: ConsoleFixture, nodeId: number) =>
-    cluster.brokers.get(nodeId)!.context.cluster.partitions.require('t', 0)
+  const partitionOn = ({ cluster }: ConsoleFixture, nodeId: number) => cluster.partitionOn(nodeId)
 
   test.each([150, 450])('fetches only around its hits, if %i batches are between them', batches =>
     play(batches, async (fixture, fetchedBytes) => {

@@ -44,8 +44,7 @@ test('a coordinator that returns forgets the groups that were deleted meanwhile'
         await member.leave()
       }
       const first = await cluster.client.findCoordinator('kept')
-      const replicaOn = (id: number) =>
-        cluster.brokers.get(id)!.context.cluster.partitions.require('__consumer_offsets', 0).replica
+      const replicaOn = (id: number) => cluster.partitionOn(id, '__consumer_offsets').replica
       const move = async (from: number, to: number) => {
         replicaOn(from).transferLeadership(to)
         await cluster.pause(500)

@@ -40,7 +40,7 @@ test('the batch of a record is at the position that is shown, whether it is foun
       batch: { baseOffset: 1, lastOffset: 3, producer: { sequence: 1 } },
       isCommitted: true,
     })
-    const { log } = fixture.cluster.brokers.get(1)!.context.cluster.partitions.require('orders', 0)
+    const { log } = fixture.cluster.partitionOn(1, 'orders')
     await log.writeOut()
     log.dropTail()
     expect(await wayOf(fixture, 2)).toEqual(way)

@@ -91,7 +91,7 @@ test.each([
       }
       await cluster.pause(5_000)
       for (const nodeId of cluster.nodes.slice(0, copies)) {
-        const { log } = cluster.brokers.get(nodeId)!.context.cluster.partitions.require('__bucket.bucket', 0)
+        const { log } = cluster.partitionOn(nodeId, '__bucket.bucket')
         for (const position of [100_000, 400_000])
           cluster.hosts.get(nodeId)!.disk.flip(log.segments[0]!.path, position)
       }

@@ -123,7 +123,7 @@ test('a topic that refuses records neither fills nor delays another, and gets it
     for (const key of keys) await s3(`PUT /${key}`)
     await cluster.pause(10_000)
     expect(await keysIn('good')).toEqual(keys)
-    expect(cluster.brokers.get(1)!.context.cluster.partitions.find('good', 0)!.log.aborted.isEmpty).toBe(true)
+    expect(cluster.partitionOn(1, 'good').log.aborted.isEmpty).toBe(true)
     expect(await gaugeOf(fixture, 'waiting')).toBe(11)
 
     await cluster.brokers.get(1)!.close()

@@ -128,8 +128,7 @@ test('another replica serves a block that is damaged on the broker of the connec
     async ({ open, cluster, volume }) => {
       await (await open('db/a')).write(0, bytesOf(65_536))
       await cluster.pause(1_000)
-      const { path } = cluster.brokers.get(1)!.context.cluster.partitions.require(volume.topic, 0).log
-        .segments[0]!
+      const { path } = cluster.partitionOn(1, volume.topic).log.segments[0]!
       await cluster.brokers.get(1)!.close()
       await cluster.start(1)
       await cluster.pause(5_000)

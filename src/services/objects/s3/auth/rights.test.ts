@@ -76,7 +76,7 @@ test('notifications show keys only while their user may list the bucket', () =>
     const endAfterPut = async () => {
       await admin('PUT /photos/a')
       await cluster.pause(2_000)
-      return cluster.brokers.get(1)!.context.cluster.partitions.require('events', 0).highWatermark
+      return cluster.partitionOn(1, 'events').highWatermark
     }
     await fixture.createTopic('events')
     expect((await ann('PUT /photos?notification', { body })).code).toBe('AccessDenied')
