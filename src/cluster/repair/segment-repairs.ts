@@ -91,7 +91,7 @@ export class SegmentRepairs {
         // The read may be part of an event of the replica, which must end before a hand-over.
         this.#options.clock.soon(() => this.#found(environment, directory.findLog(identity), baseOffset))
       }
-      environment.isReplaceable = identity => this.#isReplaceable(identity)
+      environment.hasIntactPeer = identity => this.#hasIntactPeer(identity)
       for (const log of directory.logs)
         for (const { baseOffset } of log.damagedSegments) this.#found(environment, log, baseOffset)
     }
@@ -180,7 +180,7 @@ export class SegmentRepairs {
     const { clock, logger, quorum } = this.#options
     const { log, segment, environment } = repair
     const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker is shutting down')) : undefined)
-    const acceptsGap = repair.damage?.isUnprovenGap && !this.#isReplaceable(log.identity)
+    const acceptsGap = repair.damage?.isUnprovenGap && !this.#hasIntactPeer(log.identity)
     if (!repair.damage || acceptsGap || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
       const damage = await verifySegment(log, environment, segment, pace)
       if (damage && !repair.damage) this.#report(repair, damage)
@@ -216,12 +216,12 @@ export class SegmentRepairs {
   }
 
   /** Peers that are down count too: they may return, and an accepted gap is final. */
-  #isReplaceable(group: LogIdentity): boolean {
+  #hasIntactPeer(group: LogIdentity): boolean {
     const { quorum } = this.#options
     const replica = quorum?.replicas.find(groupKey(group))
     if (!quorum || !replica) return false
     const damaged = quorum.patchPeers.damagedIn(group)
-    return isMajority(replica.voters, id => id !== replica.id && !damaged.includes(nodeOf(id)))
+    return replica.voters.members.some(id => id !== replica.id && !damaged.includes(nodeOf(id)))
   }
 
   #reachesMajorityOfOthers({ id: own, voters }: Replica): boolean {

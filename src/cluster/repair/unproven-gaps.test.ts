@@ -7,10 +7,12 @@
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { listeningLogger } from '../../../test/support/fixtures/one-log.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { type Disk, readWhole, replaceFile } from '../../base/disk.ts'
+import { silentLogger } from '../../base/logger.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { batchBytesOf } from '../../protocol/record-batch.ts'
+import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
 import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 
 const GUARD_FAULTS = [
@@ -76,36 +78,41 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     )
   }
 
-  test('a leader that has lost a batch skips nothing, and is rebuilt from its followers', () =>
+  test.each([
+    ['a leader that has lost a batch skips nothing, and is', [1]],
+    ['two replicas that have lost a batch skip nothing, and are', [1, 2]],
+  ])('%s rebuilt from a good copy', (_, nodeIds) =>
     play(3, async fixture => {
-      const old = fixture.cluster.partitionOn(1).replica.id
-      await damage(fixture, [1], { losesBatch: true })
-      await expect(entriesOf(fixture.cluster.partitionOn(1))).rejects.toThrow('no guard explains')
-      await fixture.cluster.until(() => {
-        const replica = fixture.cluster.findPartition(1)?.replica
-        return replica !== undefined && replica.id !== old && replica.voters.members.includes(replica.id)
-      })
+      const { cluster } = fixture
+      const old = nodeIds.map(nodeId => cluster.partitionOn(nodeId).replica.id)
+      await damage(fixture, nodeIds, { losesBatch: true })
+      for (const nodeId of nodeIds)
+        await expect(entriesOf(cluster.partitionOn(nodeId))).rejects.toThrow('no guard explains')
+      await cluster.until(() => {
+        const { members } = cluster.partitionOn(3).replica.voters
+        return members.length === 3 && !members.some(id => old.includes(id))
+      }, 60_000)
       await fixture.moveLeader('t', 1)
       expect(await fixture.consume('t')).toEqual(['b', 'c', 'e'])
-    }))
+    }),
+  )
 
-  test('a leader that has lost a batch does not make its loss the content of the bucket', () =>
-    play(3, async fixture => {
+  test.each([2, 3])('a leader of %i replicas does not make its loss the content of the bucket', brokers =>
+    play(brokers, async fixture => {
       await damage(fixture, [1], { losesBatch: true })
       await fixture.alter('t', { 'remote.storage.enable': true })
       await fixture.cluster.pause(25_000)
       await fixture.untilRemote('t')
       await fixture.moveLeader('t', 2)
       expect(await fixture.consume('t')).toEqual(['b', 'c', 'e'])
-    }))
+    }),
+  )
 
   test.each([
     ['a single broker', [1]],
-    ['one of two replicas', [1], 2],
-    ['two of three replicas', [1, 2], 3],
     ['all three replicas', [1, 2, 3]],
-  ])('the gap is accepted by %s, which no majority can rebuild', (_, nodeIds, brokers = nodeIds.length) =>
-    play(brokers, async fixture => {
+  ])('the gap is accepted by %s, because no copy is better', (_, nodeIds) =>
+    play(nodeIds.length, async fixture => {
       await damage(fixture, nodeIds)
       const valuesOn = (nodeId: number) =>
         entriesOf(fixture.cluster.partitionOn(nodeId)).then(
@@ -119,3 +126,30 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     }),
   )
 })
+
+test('a gap that the start has passed in the metadata log leads to its rebuild', () =>
+  SimulatedCluster.playOn(
+    {
+      brokers: 3,
+      services: [],
+      logger: silentLogger,
+      settings: { 'loggerhead.scrub.interval.ms': 0, 'log.cleaner.backoff.ms': 500 },
+    },
+    async cluster => {
+      const replicaOn = (nodeId: number) => cluster.brokers.get(nodeId)!.context.cluster.metadataLog.replica
+      const { log, id: old } = replicaOn(2)
+      await cluster.createTopic('first', [[1]])
+      await cluster.pause(500)
+      log.roll()
+      await cluster.createTopic('second', [[1]])
+      await cluster.until(() => log.cleanedTo > 0)
+      const segment = log.segments[0]!
+      const { disk } = cluster.hosts.get(2)!
+      await cluster.brokers.get(2)!.close()
+      const bytes = await readWhole(disk, segment.path)
+      await replaceFile(disk, segment.path, bytes.subarray(0, [...batchPositions(bytes)].at(-1)))
+      await replaceFile(disk, segment.file('.guard'), Buffer.alloc(0))
+      await cluster.start(2)
+      await cluster.until(() => !replicaOn(1).voters.members.includes(old))
+    },
+  ))

@@ -63,11 +63,14 @@ export class DamagedSegments {
 
   /**
    * Returns an error if the batches of a segment end early at `offset`, and its guard is too damaged to say
-   * whether compaction removed the rest. Such a gap is accepted only if no better copy can replace this one.
+   * whether compaction removed the rest. Such a gap is accepted only if no peer may have a better copy.
    */
   async findUnprovenGap(segment: LogSegment, offset: number): Promise<CorruptionError | undefined> {
     if (offset >= (segment.endOffset ?? 0) || !(await segment.hasDamagedGuard())) return undefined
-    return this.#environment.isReplaceable?.(this.#log.identity) ? unprovenGap(segment, offset) : undefined
+    const { hasIntactPeer } = this.#environment
+    // A start knows nothing of its peers yet, and may have to read on to find them. The repairs decide later.
+    if (!hasIntactPeer) this.add(segment)
+    return hasIntactPeer?.(this.#log.identity) ? unprovenGap(segment, offset) : undefined
   }
 
   /** Called when a segment is whole again, or no longer belongs to the log. */

@@ -27,7 +27,7 @@ export interface SegmentDamage extends BatchBoundary {
   readonly reason: string
   /** True if a whole read has failed. The damage may then be in a later batch. */
   readonly isApproximate?: boolean
-  /** True if this counts as damage only for as long as other replicas can replace this one. */
+  /** True if this counts as damage only for as long as a peer may have a better copy. */
   readonly isUnprovenGap?: boolean
 }
 
