@@ -231,6 +231,9 @@ export class SegmentRewriter {
     const { path } = this.#log
     await this.#log.replaceSegments(group, next, async () => {
       await finishSwap(disk, path, next.at(-1)!.baseOffset, endOffset)
+      // A `.log` file that outlived its guard in a power cut would seem to have lost batches.
+      for (const segment of group.slice(1)) await removeIfExists(disk, segment.path)
+      if (group.length > 1) await disk.syncDirectory(path)
       for (const segment of group.slice(1)) {
         for (const suffix of SEGMENT_SUFFIXES) await removeIfExists(disk, segment.file(suffix))
       }
