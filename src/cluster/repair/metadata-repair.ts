@@ -14,6 +14,7 @@
  *   need it. A damaged copy even stays until the new one votes. If the controller stays alone, as it does
  *   after a recovery, the lost copy is renamed and kept for good.
  * - The new name is durable before the old copy goes, so an empty log never votes under the old name.
+ * - A damaged copy that votes is given up only with the leader's leave, which one voter has at a time.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -22,6 +23,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { peerMethod } from '../../protocol/peer-method.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
@@ -55,6 +57,12 @@ export interface MetadataRepairOptions {
 const INTERVAL_MS = 100
 /** Checks after which a controller without followers in sync is taken for the only voter. */
 const LONE_CHECKS = 20
+const ASK_TIMEOUT_MS = 5_000
+/** A voter that still takes part this long after its leave has not used it. */
+const LEAVE_MS = 60_000
+
+/** Asks the leader of the metadata log whether the others can do without a voter. */
+const mayLeaveMethod = peerMethod<{ id: string }, boolean>('repair.mayLeave', { idempotency: 'idempotent' })
 
 export class MetadataRepair {
   readonly #options: MetadataRepairOptions
@@ -67,6 +75,8 @@ export class MetadataRepair {
   readonly #task: BackgroundTask
   /** Number of checks in a row at which only the controller was in sync. */
   #loneChecks = 0
+  /** On the leader: the voter that was last allowed to give up its copy. */
+  #leave: { readonly id: string; readonly untilMs: number } | undefined
 
   constructor(options: MetadataRepairOptions) {
     this.#options = options
@@ -76,6 +86,7 @@ export class MetadataRepair {
       if (!this.isLost && !this.#isDamaged) return undefined
       return (await this.#replace()) ? undefined : INTERVAL_MS
     })
+    options.quorum.peers.handle(mayLeaveMethod, ({ id }) => this.#grantLeave(id))
     options.quorum.onIntroduced.subscribe(nodeId => this.#findRemoval(nodeId))
     options.quorum.replicas.onGap.subscribe(replica => {
       options.quorum.replicas.remove(replica)
@@ -209,14 +220,31 @@ export class MetadataRepair {
     )
   }
 
+  /** Two damaged voters would otherwise each count on the other, and leave the log without a majority. */
+  #grantLeave(id: string): boolean {
+    if (!this.#replica?.isServing) return false
+    const { voters, inSync } = this.#replica
+    if (!voters.members.includes(id)) return true
+    const [last, now] = [this.#leave, this.#options.clock.mono()]
+    if (last && last.id !== id && voters.members.includes(last.id) && now < last.untilMs) return false
+    if (inSync.filter(nodeId => nodeId !== nodeOf(id)).length * 2 <= voters.members.length) return false
+    this.#leave = { id, untilMs: now + LEAVE_MS }
+    return true
+  }
+
   /** Begins with an empty log, if the others can fill it. Returns whether it has. */
   async #replace(): Promise<boolean> {
     const { nodeId, quorum, holder, onNewLog } = this.#options
-    const { log, voters } = this.#replica!
-    const others = quorum.replicas.leaders.find(METADATA_LOG)?.inSync.filter(id => id !== nodeId).length ?? 0
+    const { id, log } = this.#replica!
+    const leader = quorum.replicas.leaders.find(METADATA_LOG)
+    const others = leader?.inSync.filter(one => one !== nodeId).length ?? 0
     this.#loneChecks = others === 1 ? this.#loneChecks + 1 : 0
     const isLone = this.isLost && this.#loneChecks >= LONE_CHECKS
-    if (!isLone && (others < 2 || (!this.isLost && others * 2 <= voters.members.length))) return false
+    if (!isLone && others < 2) return false
+    if (!this.isLost) {
+      const asking = quorum.peers.call(leader!.nodeId, mayLeaveMethod, { id }, { timeoutMs: ASK_TIMEOUT_MS })
+      if (!(await asking.catch(() => false)) || this.#task.isStopped) return false
+    }
     if (!this.isLost) this.#lose(log, 'it is corrupt')
     if (!log.isClosed) holder.markLost(log)
     holder.rollback.voterId = this.#nextId
