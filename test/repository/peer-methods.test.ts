@@ -75,6 +75,7 @@ test('the list has every method', () => {
       "registry.write",
       "repair.describeCopy",
       "repair.fetchPatch",
+      "repair.gapEvidence",
       "repair.mayLeave",
       "replicated-log.append",
       "replicated-log.query",

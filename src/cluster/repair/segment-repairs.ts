@@ -3,6 +3,7 @@
  *
  *     hand over    a leader lets another replica serve the consumers
  *     verify       finds the first damaged batch, and logs it
+ *     judge        asks the peers about a gap that a damaged guard does not explain
  *     patch        restores the batch from a peer (`segment-patch.ts`)
  *     replace      if no patch can fit, the whole replica is filled again
  *
@@ -16,7 +17,6 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { LogEnvironment } from '../../storage/log/log-environment.ts'
 import { type LogSegment, SegmentGoneError } from '../../storage/log/log-segment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -29,7 +29,6 @@ import {
 } from '../../storage/log/segment-verification.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import type { Quorum } from '../membership/quorum.ts'
-import { isMajority } from '../raft/voters.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 
@@ -91,7 +90,6 @@ export class SegmentRepairs {
         // The read may be part of an event of the replica, which must end before a hand-over.
         this.#options.clock.soon(() => this.#found(environment, directory.findLog(identity), baseOffset))
       }
-      environment.hasIntactPeer = identity => this.#hasIntactPeer(identity)
       for (const log of directory.logs)
         for (const { baseOffset } of log.damagedSegments) this.#found(environment, log, baseOffset)
     }
@@ -180,13 +178,17 @@ export class SegmentRepairs {
     const { clock, logger, quorum } = this.#options
     const { log, segment, environment } = repair
     const pace = () => (this.#isClosed ? Promise.reject(new Error('the broker is shutting down')) : undefined)
-    const acceptsGap = repair.damage?.isUnprovenGap && !this.#hasIntactPeer(log.identity)
-    if (!repair.damage || acceptsGap || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
+    const isReported = repair.damage !== undefined
+    if (!repair.damage || clock.mono() - repair.verifiedAt >= VERIFY_MS) {
       const damage = await verifySegment(log, environment, segment, pace)
-      if (damage && !repair.damage) this.#report(repair, damage)
       Object.assign(repair, { damage, verifiedAt: clock.mono() })
     }
+    const gap = repair.damage?.isUnprovenGap ? await this.#judgeGap(repair, repair.damage) : undefined
+    if (gap === 'compacted')
+      repair.damage = await verifySegment(log, environment, segment, pace, { acceptsGap: true })
     if (!repair.damage) return true
+    if (!isReported) this.#report(repair, repair.damage)
+    if (gap === 'unknown') return this.#postpone(repair, 'no copy')
     const replica = this.#replicaOf(repair)
     if (!quorum || !replica) return this.#postpone(repair, undefined)
     const copiesFrom = (offset: number) => quorum.patchPeers.copiesFrom(replica, offset)
@@ -215,17 +217,25 @@ export class SegmentRepairs {
     return this.#postpone(repair, obstacle)
   }
 
-  /** Peers that are down count too: they may return, and an accepted gap is final. */
-  #hasIntactPeer(group: LogIdentity): boolean {
-    const { quorum } = this.#options
-    const replica = quorum?.replicas.find(groupKey(group))
-    if (!quorum || !replica) return false
-    const damaged = quorum.patchPeers.damagedIn(group)
-    return replica.voters.members.some(id => id !== replica.id && !damaged.includes(nodeOf(id)))
+  /** One peer can prove that compaction has left a gap. Without proof, all must confirm that they lack it. */
+  async #judgeGap(repair: Repair, { offset }: SegmentDamage): Promise<'compacted' | 'lost' | 'unknown'> {
+    const replica = this.#replicaOf(repair)
+    if (!replica) return 'unknown'
+    const evidence = await this.#options.quorum!.patchPeers.gapEvidence(
+      replica,
+      offset,
+      repair.segment.endOffset!,
+    )
+    if (evidence.includes('batches')) return 'lost'
+    return evidence.includes('compacted') || !evidence.includes(undefined) ? 'compacted' : 'unknown'
   }
 
-  #reachesMajorityOfOthers({ id: own, voters }: Replica): boolean {
-    return isMajority(voters, id => id !== own && this.#options.quorum!.replicas.isAlive(nodeOf(id)))
+  #reachesMajorityOfOthers({ id: own, identity, voters }: Replica): boolean {
+    const { replicas, patchPeers } = this.#options.quorum!
+    const others = voters.members.filter(id => id !== own).map(nodeOf)
+    // Two damaged replicas can fill a third one between them, but a single one cannot.
+    if (others.length === 1 && patchPeers.damagedIn(identity).includes(others[0]!)) return false
+    return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
   }
 
   #report({ log, segment }: Repair, { position, offset, reason, isApproximate }: SegmentDamage): void {

@@ -6,23 +6,27 @@
  */
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
-import { listeningLogger } from '../../../test/support/fixtures/one-log.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { type Disk, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
+import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
+import { recoverSwaps } from '../../storage/log/compaction/cleaner-swap.ts'
 import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 
 const GUARD_FAULTS = [
   { fault: 'empty', spoil: (disk: Disk, path: string) => replaceFile(disk, path, Buffer.alloc(0)) },
   { fault: 'missing', spoil: (disk: Disk, path: string) => disk.remove(path) },
 ]
+const UNPACED = { pause: () => undefined, isStopped: () => false }
+const HOUR_MS = 3_600_000
 const SETTINGS = { 'cleanup.policy': 'compact', 'remote.storage.enable': false, 'min.compaction.lag.ms': 1e9 }
 
-async function append(fixture: TierFixture, ...values: string[]): Promise<void> {
-  const timestamp = Math.floor(fixture.cluster.client.clock.wall())
+async function append(fixture: TierFixture, values: string[], ageMs = 0): Promise<void> {
+  const timestamp = Math.floor(fixture.cluster.client.clock.wall()) - ageMs
   for (const value of values)
     await (await fixture.leader('t').append(buildBatch([{ key: value, value, timestamp }]), null)).done
   await fixture.cluster.pause(3_000)
@@ -34,22 +38,24 @@ async function fill(fixture: TierFixture): Promise<void> {
   await fixture.createTopic('t', SETTINGS)
   await cluster.until(() => fixture.replicas('t').some(({ replica }) => replica.isServing))
   await fixture.moveLeader('t', 1)
-  await append(fixture, 'a', 'b', 'c', 'd')
+  await append(fixture, ['a', 'b'], 2 * HOUR_MS)
+  await append(fixture, ['c', 'd'])
   for (const { context } of cluster.brokers.values()) {
     const { log } = context.cluster.partitions.require('t', 0)
     const directory = context.directories[0]!
     await log.rollEarly()
     await directory.checkpoint()
-    const rewriter = new SegmentRewriter(log, directory.environment, {
-      pause: () => undefined,
-      isStopped: () => false,
-    })
+    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
     await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([1, 2]), keep: batch => batch })
     log.markCleaned(4)
     await directory.checkpoint()
   }
-  await append(fixture, 'e')
+  await append(fixture, ['e'])
 }
+
+/** Returns the values of a broker's replica, or the error of the read. */
+const valuesOn = (cluster: SimulatedCluster, nodeId: number) =>
+  entriesOf(cluster.partitionOn(nodeId)).then(entries => entries.map(({ value }) => value), String)
 
 describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
   /** Restarts some brokers without their guards. With `losesBatch`, they also lose `c`. */
@@ -67,30 +73,30 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     await fixture.moveLeader('t', 1)
   }
 
-  const play = (brokers: number, scenario: (fixture: TierFixture, lines: string[]) => Promise<void>) => {
-    const { logger, lines } = listeningLogger()
+  const play = (brokers: number, scenario: (fixture: TierFixture) => Promise<void>) => {
     return TierFixture.play(
       async fixture => {
         await fill(fixture)
-        await scenario(fixture, lines)
+        await scenario(fixture)
       },
-      { brokers, logger },
+      { brokers, logger: silentLogger, settings: { 'loggerhead.retention.initial.delay.ms': 0 } },
     )
   }
 
   test.each([
-    ['a leader that has lost a batch skips nothing, and is', [1]],
-    ['two replicas that have lost a batch skip nothing, and are', [1, 2]],
-  ])('%s rebuilt from a good copy', (_, nodeIds) =>
-    play(3, async fixture => {
+    ['a leader that has lost a batch skips nothing, and is', [1], 3],
+    ['two replicas that have lost a batch skip nothing, and are', [1, 2], 3],
+    ['one of two replicas that has lost a batch skips nothing, and is', [1], 2],
+  ])('%s rebuilt from a good copy', (_, nodeIds, brokers) =>
+    play(brokers, async fixture => {
       const { cluster } = fixture
       const old = nodeIds.map(nodeId => cluster.partitionOn(nodeId).replica.id)
       await damage(fixture, nodeIds, { losesBatch: true })
       for (const nodeId of nodeIds)
         await expect(entriesOf(cluster.partitionOn(nodeId))).rejects.toThrow('no guard explains')
       await cluster.until(() => {
-        const { members } = cluster.partitionOn(3).replica.voters
-        return members.length === 3 && !members.some(id => old.includes(id))
+        const { members } = cluster.partitionOn(brokers).replica.voters
+        return members.length === brokers && !members.some(id => old.includes(id))
       }, 60_000)
       await fixture.moveLeader('t', 1)
       expect(await fixture.consume('t')).toEqual(['b', 'c', 'e'])
@@ -108,48 +114,137 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     }),
   )
 
+  test('a leader that has lost its newest batch does not let retention delete the good copies', () =>
+    play(3, async fixture => {
+      await damage(fixture, [1], { losesBatch: true })
+      await fixture.alter('t', { 'cleanup.policy': 'compact,delete', 'retention.ms': HOUR_MS })
+      await fixture.cluster.pause(60_000)
+      expect(await fixture.consume('t')).toEqual(['b', 'c', 'e'])
+    }))
+
+  test('a replica that has lost a batch is rebuilt, even if no replica has a guard', () =>
+    play(3, async fixture => {
+      const { cluster } = fixture
+      await damage(fixture, [1, 2])
+      await damage(fixture, [3], { losesBatch: true })
+      for (const nodeId of cluster.nodes) await valuesOn(cluster, nodeId)
+      await cluster.pause(30_000)
+      for (const nodeId of cluster.nodes) expect(await valuesOn(cluster, nodeId)).toEqual(['b', 'c', 'e'])
+    }))
+
   test.each([
-    ['a single broker', [1]],
-    ['all three replicas', [1, 2, 3]],
-  ])('the gap is accepted by %s, because no copy is better', (_, nodeIds) =>
-    play(nodeIds.length, async fixture => {
+    ['a single broker', [1], 1],
+    ['one of two replicas', [1], 2],
+    ['two of three replicas', [1, 2], 3],
+    ['all three replicas', [1, 2, 3], 3],
+  ])('a gap that compaction has left on %s causes no rebuild', (_, nodeIds, brokers) =>
+    play(brokers, async fixture => {
+      const { cluster } = fixture
+      const { voters } = fixture.leader('t').replica
       await damage(fixture, nodeIds)
-      const valuesOn = (nodeId: number) =>
-        entriesOf(fixture.cluster.partitionOn(nodeId)).then(
-          entries => entries.map(({ value }) => value),
-          String,
-        )
-      await valuesOn(1)
-      await fixture.cluster.pause(30_000)
-      for (const nodeId of nodeIds) expect(await valuesOn(nodeId)).toEqual(['b', 'c', 'e'])
+      await valuesOn(cluster, 1)
+      await cluster.pause(10_000)
+      for (const nodeId of nodeIds) expect(await valuesOn(cluster, nodeId)).toEqual(['b', 'c', 'e'])
       expect(fixture.replicas('t').filter(({ log }) => !log.damagedSegments.isEmpty)).toEqual([])
+      expect(fixture.leader('t').replica.voters).toEqual(voters)
     }),
   )
 })
 
-test('a gap that the start has passed in the metadata log leads to its rebuild', () =>
-  SimulatedCluster.playOn(
-    {
-      brokers: 3,
-      services: [],
-      logger: silentLogger,
-      settings: { 'loggerhead.scrub.interval.ms': 0, 'log.cleaner.backoff.ms': 500 },
-    },
-    async cluster => {
-      const replicaOn = (nodeId: number) => cluster.brokers.get(nodeId)!.context.cluster.metadataLog.replica
-      const { log, id: old } = replicaOn(2)
-      await cluster.createTopic('first', [[1]])
-      await cluster.pause(500)
-      log.roll()
-      await cluster.createTopic('second', [[1]])
-      await cluster.until(() => log.cleanedTo > 0)
-      const segment = log.segments[0]!
-      const { disk } = cluster.hosts.get(2)!
-      await cluster.brokers.get(2)!.close()
-      const bytes = await readWhole(disk, segment.path)
-      await replaceFile(disk, segment.path, bytes.subarray(0, [...batchPositions(bytes)].at(-1)))
-      await replaceFile(disk, segment.file('.guard'), Buffer.alloc(0))
+test('no power cut while compaction merges two segments leaves one of them without its guard', () =>
+  TierFixture.play(async fixture => {
+    await fill(fixture)
+    const { log } = fixture.leader('t')
+    const directory = fixture.cluster.brokers.get(1)!.context.directories[0]!
+    await log.rollEarly()
+    await directory.checkpoint()
+    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
+    const second = log.segments[1]!
+    await rewriter.rewrite([second], { keep: () => undefined })
+    const { disk } = fixture.cluster.hosts.get(1)!
+    const random = new SeededRandom(1)
+    const images: Disk[] = []
+    disk.beforeChange = () => {
+      for (let count = 0; count < 30; count++) images.push(disk.afterCrash({ random, order: 'weak' }))
+    }
+    await rewriter.rewrite(log.segments.slice(0, 2), {
+      batches: rewriter.batchesAt([1, 2]),
+      keep: batch => batch,
+    })
+    disk.beforeChange = undefined
+    for (const image of images) {
+      await recoverSwaps(image, log.path)
+      if (await image.exists(second.path)) expect(await image.exists(second.file('.guard'))).toBe(true)
+    }
+  }))
+
+describe('a compacted segment of the metadata log', () => {
+  const replicaOn = ({ brokers }: SimulatedCluster, nodeId: number) =>
+    brokers.get(nodeId)!.context.cluster.metadataLog.replica
+
+  /** The topic `t` on broker 2 is the last change in the first segment, which is compacted. */
+  const play = (scenario: (cluster: SimulatedCluster) => Promise<void>) =>
+    SimulatedCluster.playOn(
+      { brokers: 3, services: [], logger: silentLogger, settings: { 'log.cleaner.backoff.ms': 500 } },
+      async cluster => {
+        await cluster.pause(2_000)
+        await cluster.createTopic('t', [[2]])
+        await cluster.produce('t', ['a'])
+        await cluster.pause(500)
+        const logs = cluster.nodes.map(nodeId => replicaOn(cluster, nodeId).log)
+        for (const log of logs) log.roll()
+        await cluster.createTopic('later', [[1]])
+        await cluster.until(() => logs.every(log => log.cleanedTo > 0))
+        await scenario(cluster)
+      },
+    )
+
+  /** Stops a broker, empties the guard, and cuts the segment before the topic `t`. */
+  async function loseEnd(cluster: SimulatedCluster, nodeId: number): Promise<void> {
+    const segment = replicaOn(cluster, nodeId).log.segments[0]!
+    const { disk } = cluster.hosts.get(nodeId)!
+    const topicId = cluster.brokers.get(nodeId)!.context.cluster.metadata.findTopic('t')!.topicId
+    await cluster.brokers.get(nodeId)!.close()
+    const bytes = await readWhole(disk, segment.path)
+    const topicAt = bytes.indexOf(Buffer.from(topicId, 'base64url'))
+    expect(topicAt).toBeGreaterThan(0)
+    const end = [...batchPositions(bytes)].findLast(at => at <= topicAt)
+    await replaceFile(disk, segment.path, bytes.subarray(0, end))
+    await replaceFile(disk, segment.file('.guard'), Buffer.alloc(0))
+  }
+
+  test('that has lost a topic does not make the start delete its records', () =>
+    play(async cluster => {
+      await loseEnd(cluster, 2)
       await cluster.start(2)
-      await cluster.until(() => !replicaOn(1).voters.members.includes(old))
-    },
-  ))
+      await cluster.until(() => cluster.findPartition(2) !== undefined)
+      expect(await valuesOn(cluster, 2)).toEqual(['a'])
+    }))
+
+  test('that has a gap on all nodes is used after a forced recovery', () =>
+    play(async cluster => {
+      for (const nodeId of cluster.nodes) await loseEnd(cluster, nodeId)
+      for (const nodeId of cluster.nodes) cluster.start(nodeId).catch(() => {})
+      await cluster.pause(5_000)
+      for (const host of cluster.hosts.values()) host.kill()
+      await recoverHost(cluster.hosts.get(1)!, ['/data'])
+      const { context } = await cluster.start(1)
+      expect(context.cluster.isController).toBe(true)
+      expect(context.cluster.metadata.findTopic('later')).toBeDefined()
+    }))
+
+  test('that is corrupt on both followers is replaced on one after the other', () =>
+    play(async cluster => {
+      const followers = cluster.nodes.filter(nodeId => !replicaOn(cluster, nodeId).isServing)
+      const old = followers.map(nodeId => replicaOn(cluster, nodeId).id)
+      for (const nodeId of followers) {
+        const { log } = replicaOn(cluster, nodeId)
+        cluster.hosts.get(nodeId)!.disk.flip(log.segments[0]!.path, 70)
+        log.damagedSegments.add(log.segments[0]!)
+      }
+      await cluster.until(() => {
+        const { members } = replicaOn(cluster, 1).voters
+        return members.length === 3 && !members.some(id => old.includes(id))
+      })
+    }))
+})

@@ -12,8 +12,9 @@ import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
+import { bytesCodec, type PeerMethod, peerMethod } from '../../protocol/peer-method.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
+import { findGapEvidence, type GapEvidence } from '../../storage/log/offset-gaps.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { findSegmentAt } from '../../storage/log/segment-search.ts'
 import { encodePeerMessage, FrameKind, groupKey, type PeerFrame } from '../links/peer-frame.ts'
@@ -31,6 +32,11 @@ const fetchPatchMethod = peerMethod<PatchRequest, Buffer>('repair.fetchPatch', {
   output: bytesCodec,
   idempotency: 'read-only',
 })
+
+const gapEvidenceMethod = peerMethod<PatchRequest & { readonly endOffset: number }, GapEvidence>(
+  'repair.gapEvidence',
+  { idempotency: 'read-only' },
+)
 
 export interface PatchPeersOptions {
   nodeId: number
@@ -52,7 +58,7 @@ export class PatchPeers {
   /** The groups that this broker has last announced. */
   #own: readonly LogIdentity[] = []
   /** Ends the wait for each answer that is still to come. */
-  readonly #waits = new Set<(answer: Buffer) => void>()
+  readonly #waits = new Set<() => void>()
   #isClosed = false
   /** Grows whenever `damagedIn` may have changed. */
   revision = 0
@@ -62,6 +68,11 @@ export class PatchPeers {
   constructor(options: PatchPeersOptions) {
     this.#options = options
     options.peers.handle(fetchPatchMethod, request => this.#serve(request))
+    options.peers.handle(gapEvidenceMethod, ({ offset, endOffset, ...group }) => {
+      const log = options.find(groupKey(namedGroup(group)))?.log
+      if (!log?.isUsable) throw new KafkaError('NOT_LEADER_OR_FOLLOWER')
+      return findGapEvidence(log, offset, endOffset)
+    })
   }
 
   /** Whether any other broker has damaged segments. */
@@ -119,26 +130,38 @@ export class PatchPeers {
     const request = { ...groupFields(identity, -1), offset }
     for (const nodeId of new Set([...voters.members, ...voters.learners].map(nodeOf))) {
       if (nodeId === own || !links.alive.includes(nodeId)) continue
-      yield await this.#ask(nodeId, request)
+      yield await this.#ask(nodeId, fetchPatchMethod, request).catch(error =>
+        errorCodeOf(error) === ErrorCode.OFFSET_OUT_OF_RANGE ? null : NOTHING,
+      )
     }
   }
 
-  async #ask(nodeId: number, request: PatchRequest): Promise<Buffer | null> {
-    if (this.#isClosed) return NOTHING
-    const { promise, resolve } = Promise.withResolvers<Buffer | null>()
-    const refused = (error: unknown) =>
-      resolve(errorCodeOf(error) === ErrorCode.OFFSET_OUT_OF_RANGE ? null : NOTHING)
-    this.#waits.add(resolve)
-    this.#options.peers
-      .call(nodeId, fetchPatchMethod, request, { timeoutMs: TIMEOUT_MS })
-      .then(resolve, refused)
-    return promise.finally(() => this.#waits.delete(resolve))
+  /** Asks each other voter what it has in a range of offsets. Undefined stands for one that cannot tell. */
+  gapEvidence({ id, identity, voters }: Replica, offset: number, endOffset: number) {
+    const request = { ...groupFields(identity, -1), offset, endOffset }
+    const others = voters.members.filter(member => member !== id).map(nodeOf)
+    return Promise.all(
+      others.map(other => this.#ask(other, gapEvidenceMethod, request).catch(() => undefined)),
+    )
+  }
+
+  async #ask<Input, Output>(
+    nodeId: number,
+    method: PeerMethod<Input, Output>,
+    input: Input,
+  ): Promise<Output> {
+    const { promise, resolve, reject } = Promise.withResolvers<Output>()
+    const end = () => reject(new Error('the broker is shutting down'))
+    this.#waits.add(end)
+    if (this.#isClosed) end()
+    else this.#options.peers.call(nodeId, method, input, { timeoutMs: TIMEOUT_MS }).then(resolve, reject)
+    return promise.finally(() => this.#waits.delete(end))
   }
 
   /** Stops asking, so that a silent peer does not delay the stop of this broker. It still answers others. */
   close(): void {
     this.#isClosed = true
-    for (const end of this.#waits) end(NOTHING)
+    for (const end of this.#waits) end()
   }
 
   /**

@@ -221,6 +221,7 @@ export class LogDirectory {
       full: undefined,
       isClosing: false,
       fail: error => this.journal.fail(error),
+      hasPeers: identity => hasPeers(this.hardStateOf(identity)),
       recordDirectBytes: bytes => {
         if (this.#checkpoints.recordDirectBytes(bytes)) this.#background.add(this.#checkpoints.request())
       },
@@ -387,7 +388,7 @@ export class LogDirectory {
       entries,
       settings,
       isTaken,
-      isAlone: replica.voters.members.length + replica.voters.learners.length <= 1,
+      isAlone: !hasPeers(replica),
     })
     const { state, damage, known: knownPlace } = recovered
     const log = new PartitionLog(this.#environment, identity, { topic, folder }, settings, state)
@@ -751,4 +752,8 @@ export class LogDirectory {
 /** Returns the disk through which the files of a log directory are changed. */
 export function diskOf(directories: readonly LogDirectory[], root: string): Disk {
   return directories.find(directory => directory.root === root)!.environment.disk
+}
+
+function hasPeers({ voters }: ReplicaHardState): boolean {
+  return voters.members.length + voters.learners.length > 1
 }

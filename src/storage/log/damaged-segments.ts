@@ -16,6 +16,16 @@ interface DamagedLog {
   readonly isClosed: boolean
 }
 
+/** Offsets are missing at the end of a segment whose guard is damaged. They were either compacted or lost. */
+export class UnprovenGapError extends CorruptionError {
+  readonly endOffset: number
+
+  constructor({ path, sizeBytes, endOffset }: LogSegment, offset: number) {
+    super(path, sizeBytes, `no guard explains why offset ${offset} is missing`)
+    this.endOffset = endOffset!
+  }
+}
+
 export class DamagedSegments {
   readonly #environment: LogEnvironment
   readonly #log: DamagedLog
@@ -63,14 +73,12 @@ export class DamagedSegments {
 
   /**
    * Returns an error if the batches of a segment end early at `offset`, and its guard is too damaged to say
-   * whether compaction removed the rest. Such a gap is accepted only if no peer may have a better copy.
+   * whether compaction removed the rest. Only the peers can tell, so a log without any passes such a gap.
    */
-  async findUnprovenGap(segment: LogSegment, offset: number): Promise<CorruptionError | undefined> {
-    if (offset >= (segment.endOffset ?? 0) || !(await segment.hasDamagedGuard())) return undefined
-    const { hasIntactPeer } = this.#environment
-    // A start knows nothing of its peers yet, and may have to read on to find them. The repairs decide later.
-    if (!hasIntactPeer) this.add(segment)
-    return hasIntactPeer?.(this.#log.identity) ? unprovenGap(segment, offset) : undefined
+  async findUnprovenGap(segment: LogSegment, offset: number): Promise<UnprovenGapError | undefined> {
+    if (offset >= (segment.endOffset ?? 0) || !this.#environment.hasPeers(this.#log.identity))
+      return undefined
+    return (await segment.hasDamagedGuard()) ? new UnprovenGapError(segment, offset) : undefined
   }
 
   /** Called when a segment is whole again, or no longer belongs to the log. */
@@ -84,11 +92,6 @@ export class DamagedSegments {
   whenRepaired(): Promise<void> | undefined {
     return this.#damage?.repaired.promise
   }
-}
-
-/** Returns the error for offsets that are missing at the end of a segment whose guard is damaged. */
-export function unprovenGap({ path, sizeBytes }: LogSegment, offset: number): CorruptionError {
-  return new CorruptionError(path, sizeBytes, `no guard explains why offset ${offset} is missing`)
 }
 
 /** Returns whether an error says that stored bytes are wrong or lost, so that another try would not help. */

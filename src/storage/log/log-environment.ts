@@ -65,8 +65,8 @@ export interface LogEnvironment {
   fail(error: Error): void
   /** Called for each read that finds damage in a segment, even if the damage is known. */
   onDamage?: (log: LogIdentity, baseOffset: number) => void
-  /** Returns whether another voter of a log has reported no damage. Undefined until the repairs start. */
-  hasIntactPeer?: (log: LogIdentity) => boolean
+  /** Returns whether other brokers have replicas of a log. */
+  hasPeers(log: LogIdentity): boolean
   /** Adds to the number of bytes that were written directly to a segment, and not to the journal. */
   recordDirectBytes(bytes: number): void
 }

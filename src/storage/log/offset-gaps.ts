@@ -3,7 +3,7 @@
  * 1.0.0-rc.1. Whoever waits for the end of such a gap must pass it, because no later batch may ever follow.
  */
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
-import { unprovenGap } from './damaged-segments.ts'
+import { UnprovenGapError } from './damaged-segments.ts'
 import { type ReadableLog, readLog } from './log-reader.ts'
 import { findSegmentAt, segmentsFrom } from './segment-search.ts'
 
@@ -19,7 +19,7 @@ export async function isEndGap(log: ReadableLog, from: number, to: number): Prom
   for (const segment of segmentsFrom(log.segments, from)) {
     if (segment.baseOffset >= to) break
     if (!(await segment.mayHaveGaps())) return false
-    if (await segment.hasDamagedGuard()) throw unprovenGap(segment, from)
+    if (await segment.hasDamagedGuard()) throw new UnprovenGapError(segment, from)
   }
   return true
 }
@@ -36,4 +36,30 @@ export async function isGap(log: CleanedLog, from: number, to: number): Promise<
   const beginsLater = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
   for (const ref of refs) ref.release()
   return beginsLater
+}
+
+/**
+ * What a log knows of a range of offsets. `batches`: it has some. `compacted`: it had the range, and has no
+ * batch of it left. `nothing`: it has no batch, but this proves nothing.
+ */
+export type GapEvidence = 'batches' | 'compacted' | 'nothing'
+
+/** Tells a replica with an unproven gap what this log has there. Throws if the range cannot be read. */
+export async function findGapEvidence(
+  log: ReadableLog & { readonly durableEnd: number },
+  from: number,
+  to: number,
+): Promise<GapEvidence> {
+  const start = Math.max(from, log.startOffset)
+  if (start >= to) return 'nothing'
+  try {
+    const { parts, refs } = await readLog(log, start, 1, log.durableEnd, true)
+    const hasBatch = parts[0] !== undefined && baseOffsetOf(parts[0], 0) < to
+    for (const ref of refs) ref.release()
+    if (hasBatch) return 'batches'
+    return start === from && to <= log.committedEnd ? 'compacted' : 'nothing'
+  } catch (error) {
+    if (!(error instanceof UnprovenGapError)) throw error
+    return (await findGapEvidence(log, error.endOffset, to)) === 'batches' ? 'batches' : 'nothing'
+  }
 }

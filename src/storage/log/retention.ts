@@ -15,6 +15,7 @@ import type { AgeOf } from '../../base/retention-clock.ts'
 import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
+import { largestTimestampOf } from './timestamp-search.ts'
 
 export interface SegmentExpiry {
   /** The new log start, or the current one if nothing has expired. */
@@ -164,7 +165,7 @@ export async function readLargestTimestamp(
   segment: LogSegment,
 ): Promise<number | undefined> {
   try {
-    return (await segment.largestTimestamp()).timestamp
+    return (await largestTimestampOf(log, segment)).timestamp
   } catch (error) {
     if (!log.damagedSegments.report(error, segment)) throw error
     return undefined

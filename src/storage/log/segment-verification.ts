@@ -3,7 +3,7 @@
  *
  * The batches get the checks of a read (`checked-batches.ts`). The indexes and the guard are derived from the
  * batches. If these are whole, wrong indexes and a damaged guard are therefore written again, without a peer.
- * The exception is a guard that would vouch for a gap at the segment's end, while peers have a better copy.
+ * The exception is a guard that would vouch for a gap at the segment's end: the peers must be asked first.
  */
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
 import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
@@ -27,7 +27,7 @@ export interface SegmentDamage extends BatchBoundary {
   readonly reason: string
   /** True if a whole read has failed. The damage may then be in a later batch. */
   readonly isApproximate?: boolean
-  /** True if this counts as damage only for as long as a peer may have a better copy. */
+  /** True if the batches are whole, but end early, and no guard says that compaction has removed the rest. */
   readonly isUnprovenGap?: boolean
 }
 
@@ -48,14 +48,14 @@ const CHUNK_BYTES = 256 << 10
 /**
  * Returns the first damage in the part of a segment that has landed, or undefined if there is none. Throws
  * SegmentGoneError if the segment leaves the log in the meantime. With `upgradesGuard`, a guard of version 1
- * is written again with its end offset.
+ * is written again with its end offset. With `acceptsGap`, so is a damaged guard before an unproven gap.
  */
 export async function verifySegment(
   log: PartitionLog,
   environment: LogEnvironment,
   segment: LogSegment,
   pace: ReadThrottle,
-  { upgradesGuard = false } = {},
+  { upgradesGuard = false, acceptsGap = false } = {},
 ): Promise<SegmentDamage | undefined> {
   const to = landedEndOf(log, segment)
   const isSealed = segment !== log.active && !log.unsealed.some(one => one.segment === segment)
@@ -74,7 +74,8 @@ export async function verifySegment(
       indexes?.visit(batch)
     },
   })
-  const gap = damage ? undefined : await log.damagedSegments.findUnprovenGap(segment, batchesEnd)
+  const gap =
+    damage || acceptsGap ? undefined : await log.damagedSegments.findUnprovenGap(segment, batchesEnd)
   if (segment.isDeleted || log.isClosed) throw new SegmentGoneError(segment.path)
   if (gap) return { position: gap.position, offset: batchesEnd, reason: gap.reason, isUnprovenGap: true }
   if (damage || log.isPinned) return damage

@@ -4,6 +4,7 @@
  * The search begins at the offset that the time index returns. It skips batches whose largest timestamp is
  * too small, and decodes only a batch that can contain the record.
  */
+import { CorruptionError } from '../../base/disk.ts'
 import { currentTimestamp, type OpenBatch } from '../../protocol/record.ts'
 import { batchBytesOf, lastOffsetOf, leaderEpochOf, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { waitForReplacement } from './log-reader.ts'
@@ -48,6 +49,14 @@ export function findLargestTimestamp(
   return onWholeLog(log, () => findLargest(log, limit, records))
 }
 
+/** Works like `LogSegment.largestTimestamp`, but also throws if the segment may have lost its end. */
+export async function largestTimestampOf(log: PartitionLog, segment: LogSegment) {
+  // Without a guard, only a walk finds where the batches end. The repair does that, and writes a new guard.
+  const gap = await log.damagedSegments.findUnprovenGap(segment, segment.baseOffset)
+  if (gap) throw new CorruptionError(segment.path, 0, 'its guard is damaged')
+  return segment.largestTimestamp()
+}
+
 /** Runs a search, and repeats it if compaction or retention removes a segment in the meantime. */
 async function onWholeLog<T>(log: PartitionLog, search: () => Promise<T>): Promise<T> {
   for (;;) {
@@ -69,7 +78,7 @@ async function findAt(
 ): Promise<TimestampedOffset | undefined> {
   for (const segment of segmentsFrom(log.segments, log.startOffset)) {
     if (segment.baseOffset >= limit) continue
-    const largest = await segment.largestTimestamp()
+    const largest = await largestTimestampOf(log, segment)
     if (largest.timestamp < timestamp) continue
     const from = Math.max(await segment.offsetBeforeTimestamp(timestamp), log.startOffset)
     const found = await searchFrom(records, from, limit, time => time >= timestamp)
@@ -90,7 +99,7 @@ async function findLargest(
 ): Promise<TimestampedOffset | undefined> {
   const candidates: { segment: LogSegment; timestamp: number }[] = []
   for (const segment of segmentsFrom(log.segments, log.startOffset)) {
-    const { timestamp } = await segment.largestTimestamp()
+    const { timestamp } = await largestTimestampOf(log, segment)
     if (segment.baseOffset < limit && timestamp >= 0) candidates.push({ segment, timestamp })
   }
   candidates.sort((a, b) => b.timestamp - a.timestamp || a.segment.baseOffset - b.segment.baseOffset)
