@@ -44,7 +44,15 @@ export interface KeyedSource extends SchemaSource {
 export type SchemaLookup = KeyedSource | { readonly fault: string }
 
 /** The parsed schemas. What they compile on first use has its own limit, in `compiled-cache.ts`. */
-const cache = new LRUCache<string, Schema>({ maxSize: 128 << 20 })
+const cache = new LRUCache<string, Schema>({
+  maxSize: 128 << 20,
+  // Otherwise, schemas that were refused or deleted would fill the cache of a thread that is never idle.
+  ttl: 600_000,
+  updateAgeOnGet: true,
+  ttlResolution: 0, // needs no timer
+})
+const MISSES_PER_PURGE = 256
+let misses = 0
 
 /** Returns a parsed schema, from the cache of this thread if it is there. */
 export async function parseCached(
@@ -55,6 +63,7 @@ export async function parseCached(
   const key = `${source.key} ${checks} ${limits.depthMax} ${limits.stepsMax}`
   const known = cache.get(key)
   if (known) return known
+  if (++misses % MISSES_PER_PURGE === 0) cache.purgeStale()
   const budget = new SchemaBudget(limits)
   const schema = (await loadFormat(source.type)).parse(source, budget, checks)
   cache.set(key, schema, { size: bytesOf(source, budget.steps) })
