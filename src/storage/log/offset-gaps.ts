@@ -32,10 +32,16 @@ export async function isGap(log: CleanedLog, from: number, to: number): Promise<
   // In this order, because a compacted segment may also have lost batches.
   if ((await isEndGap(log, from, to)) || to <= Math.min(log.cleanedTo, log.committedEnd)) return true
   if (to >= log.committedEnd) return false
-  const { parts, refs } = await readLog(log, from, 1, log.committedEnd, true)
-  const beginsLater = parts[0] !== undefined && baseOffsetOf(parts[0], 0) >= to
+  const next = await findNextBatch(log, from, log.committedEnd)
+  return next !== undefined && next >= to
+}
+
+/** Returns the base offset of the first batch from `offset` on, or undefined if none ends below `limit`. */
+async function findNextBatch(log: ReadableLog, offset: number, limit: number): Promise<number | undefined> {
+  const { parts, refs } = await readLog(log, offset, 1, limit, true)
+  const baseOffset = parts[0] && baseOffsetOf(parts[0], 0)
   for (const ref of refs) ref.release()
-  return beginsLater
+  return baseOffset
 }
 
 /**
@@ -53,10 +59,8 @@ export async function findGapEvidence(
   const start = Math.max(from, log.startOffset)
   if (start >= to) return 'nothing'
   try {
-    const { parts, refs } = await readLog(log, start, 1, log.durableEnd, true)
-    const hasBatch = parts[0] !== undefined && baseOffsetOf(parts[0], 0) < to
-    for (const ref of refs) ref.release()
-    if (hasBatch) return 'batches'
+    const next = await findNextBatch(log, start, log.durableEnd)
+    if (next !== undefined && next < to) return 'batches'
     return start === from && to <= log.committedEnd ? 'compacted' : 'nothing'
   } catch (error) {
     if (!(error instanceof UnprovenGapError)) throw error
