@@ -41,6 +41,7 @@ import { REMAINS_FOLDER } from '../storage/directory/settled-copy.ts'
 import { listJournalFiles } from '../storage/journal/journal-files.ts'
 import { readJournal } from '../storage/journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../storage/log/partition-metadata.ts'
+import { replicaCountOf } from '../storage/log/replica-checkpoint.ts'
 import { folderName, parseFolderName, segmentBasesIn } from '../storage/log/segment-names.ts'
 import { type BackupManifest, writeManifest } from './backup-manifest.ts'
 import { type CopiedDirectory, copyCut } from './cut-backup.ts'
@@ -349,10 +350,7 @@ async function finish(
   done.damaged.push(...damaged)
   const { replicas } = (await readCheckpoint(disk, root))!
   const metadata = replicas.find(({ topic }) => topic === METADATA_TOPIC)
-  done.brokers = Math.max(
-    done.brokers,
-    metadata ? metadata.voters.members.length + metadata.voters.learners.length : 0,
-  )
+  done.brokers = Math.max(done.brokers, metadata ? replicaCountOf(metadata) : 0)
 }
 
 /**

@@ -18,6 +18,7 @@ import { openOffline } from '../storage/directory/offline-directory.ts'
 import { JOURNAL_FOLDER } from '../storage/journal/journal-files.ts'
 import { KEEP_EVERYTHING } from '../storage/log/log-settings.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
+import { replicaCountOf } from '../storage/log/replica-checkpoint.ts'
 import { requireSupportedLevel } from './controller/level-change.ts'
 import { requireOwnFolders } from './membership/cluster-uuid.ts'
 import { firstVoters, hasIntendedRole } from './membership/metadata-voters.ts'
@@ -47,8 +48,9 @@ export async function inspectFolders(node: InspectedNode, folders: readonly Used
   for (const { root, identity } of folders) toleratesDamage ||= await isLiveCopy(disk, root, identity)
   await readDirectories(node, folders, toleratesDamage, async directories => {
     const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
-    const { members, learners, version } = holder.hardStateOf(METADATA_LOG).voters
-    if (!quorum) requireStandalone(holder.root, members.length + learners.length)
+    const hardState = holder.hardStateOf(METADATA_LOG)
+    const { members, version } = hardState.voters
+    if (!quorum) requireStandalone(holder.root, replicaCountOf(hardState))
     const { metadata, log } = await readMetadata(holder, { nodeId, levels, toleratesDamage })
     if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
     const isWhole =

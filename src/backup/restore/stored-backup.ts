@@ -23,7 +23,7 @@ import {
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { openOffline } from '../../storage/directory/offline-directory.ts'
-import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
+import { type ReplicaCheckpoint, replicaCountOf } from '../../storage/log/replica-checkpoint.ts'
 import { type BackupManifest, readManifest } from '../backup-manifest.ts'
 
 /** The name of a scheduled backup ends with this while it is written or deleted. */
@@ -232,7 +232,6 @@ async function readBackup(place: BackupPlace, entry: BackupEntry): Promise<Store
       levels: OWN_LEVELS,
       toleratesDamage: false,
     })
-    const { members, learners } = holder.hardStateOf(METADATA_LOG).voters
     const { term: newestTerm, endOffset } = holder.lossOf(METADATA_LOG) ?? log
     const replicas = directories.flatMap(({ root, replicas }) =>
       Array.from(replicas, one => {
@@ -240,7 +239,8 @@ async function readBackup(place: BackupPlace, entry: BackupEntry): Promise<Store
       }),
     )
     const hasOthers =
-      members.length + learners.length > 1 || (metadata.isReplicated && metadata.brokers.size > 1)
+      replicaCountOf(holder.hardStateOf(METADATA_LOG)) > 1 ||
+      (metadata.isReplicated && metadata.brokers.size > 1)
     return {
       ...entry,
       metadata,

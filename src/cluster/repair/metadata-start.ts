@@ -4,6 +4,7 @@ import { requireStandalone } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { replicaCountOf } from '../../storage/log/replica-checkpoint.ts'
 import { firstVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { checkHistory, hasLostMetadata } from '../metadata/metadata-folder.ts'
@@ -67,13 +68,13 @@ function replicaOf(
 ): Replica {
   // The metadata log accepts records even if the disk is full, so that topics can still be deleted.
   log.spareBytes = Infinity
-  const { members, learners } = holder.hardStateOf(log.identity).voters
+  const hardState = holder.hardStateOf(log.identity)
   if (!quorum) {
-    requireStandalone(holder.root, members.length + learners.length)
+    requireStandalone(holder.root, replicaCountOf(hardState))
     return Replica.alone(nodeId, holder, log)
   }
   const id = metadataReplicaId(nodeId, holder.rollback.voterId ?? holder.directoryId)
-  const voters = firstVoters(id, members, log.endOffset > 0 && !isLost)
+  const voters = firstVoters(id, hardState.voters.members, log.endOffset > 0 && !isLost)
   const replica = new Replica(id, voters, holder, log, quorum.replicas)
   replica.tellsCommits = true
   return replica

@@ -7,15 +7,16 @@
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
+import { backUpHost, recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
-import { type Disk, readWhole, replaceFile } from '../../base/disk.ts'
+import { CorruptionError, type Disk, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
 import { recoverSwaps } from '../../storage/log/compaction/cleaner-swap.ts'
 import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
+import { findOffsetAtTimestamp } from '../../storage/log/timestamp-search.ts'
 
 const GUARD_FAULTS = [
   { fault: 'empty', spoil: (disk: Disk, path: string) => replaceFile(disk, path, Buffer.alloc(0)) },
@@ -121,6 +122,28 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
       await fixture.cluster.pause(60_000)
       expect(await fixture.consume('t')).toEqual(['b', 'c', 'e'])
     }))
+
+  test('a leader that has lost a batch does not answer a search by time with a later one', () =>
+    play(3, async fixture => {
+      await damage(fixture, [1], { losesBatch: true })
+      const { log } = fixture.cluster.partitionOn(1)
+      const search = findOffsetAtTimestamp(log, fixture.cluster.client.clock.wall() - HOUR_MS, log.committedEnd)
+      await expect(search).rejects.toThrow(CorruptionError)
+    }))
+
+  test.each([
+    ['a running', false],
+    ['a stopped', true],
+  ])('a backup of %s node that has lost a batch reports the partition as corrupt', (_, isStopped) =>
+    play(3, async fixture => {
+      const { cluster } = fixture
+      await damage(fixture, [1], { losesBatch: true })
+      if (isStopped) await cluster.brokers.get(1)!.close()
+      const { damaged } = await backUpHost(cluster.hosts.get(1)!, ['/data'])
+      expect(damaged).toMatchObject([{ name: 't-0', missing: [{ from: 2, to: 4 }] }])
+      expect((await backUpHost(cluster.hosts.get(2)!, ['/data'])).damaged).toEqual([])
+    }),
+  )
 
   test('a replica that has lost a batch is rebuilt, even if no replica has a guard', () =>
     play(3, async fixture => {

@@ -17,11 +17,11 @@ import { type Disk, type File, readIfExists } from '../../base/disk.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { type JournalEntry, JournalEntryKind } from '../journal/journal-entry.ts'
 import { readBase } from '../log/base-file.ts'
-import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
+import { GuardBuilder, parseGuardIfIntact } from '../log/guard.ts'
 import { knownPositionOf } from '../log/recovery/known-position.ts'
 import { findLaterBatch } from '../log/recovery/recovery-bytes.ts'
 import { applyTruncations } from '../log/recovery/truncation-entries.ts'
-import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import { type ReplicaCheckpoint, replicaCountOf } from '../log/replica-checkpoint.ts'
 import { parseSegmentName, segmentName } from '../log/segment-names.ts'
 import { type JournaledBytes, SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 
@@ -106,6 +106,8 @@ class Survey {
   readonly #sizes = new Map<number, number>()
   /** Base offsets of the segments that compaction has written. */
   readonly #compacted = new Set<number>()
+  /** Those of them whose guards can be read. */
+  readonly #guarded = new Set<number>()
   /** Those of them whose guards match, and say where they end. */
   readonly #proven = new Set<number>()
   readonly #log: CopiedLog
@@ -241,7 +243,9 @@ class Survey {
       const next = segments[i + 1]
       if (!end.reason && (next === undefined || next === end.offset)) continue
       if (!end.reason && next! > end.offset && this.#isCompactedBefore(next!)) {
-        if (!this.#compacted.has(base)) log.gaps.push({ from: end.offset, to: next! })
+        // As in the running broker, a gap without a guard counts as a loss while other replicas may fill it.
+        const explained = replicaCountOf(this.#replica) > 1 ? this.#guarded : this.#compacted
+        if (!explained.has(base)) log.gaps.push({ from: end.offset, to: next! })
         else if (!this.#proven.has(base)) log.hasUnprovenGap = true
         continue
       }
@@ -282,7 +286,8 @@ class Survey {
   async #renewGuard(base: number, builder: GuardBuilder): Promise<void> {
     const { segments, startOffset, guards, gaps } = this.#log
     const copied = await readIfExists(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`)
-    const endOffset = guardEndOffsetOf(copied)
+    const { baseOffset, endOffset } = parseGuardIfIntact(copied) ?? {}
+    if (baseOffset === base) this.#guarded.add(base)
     if (endOffset !== undefined && builder.format(endOffset).equals(copied!)) {
       this.#proven.add(base)
       const [from, to = 0] = [Math.max(endOffset, startOffset), segments[segments.indexOf(base) + 1]]

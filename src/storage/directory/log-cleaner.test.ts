@@ -17,7 +17,7 @@ import {
 } from '../../../test/support/fixtures/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { hasDeleteHorizon, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { guardEndOffsetOf, SegmentGuard } from '../log/guard.ts'
+import { parseGuardIfIntact, SegmentGuard } from '../log/guard.ts'
 import { LogSegment } from '../log/log-segment.ts'
 import type { LogSettings } from '../log/log-settings.ts'
 import { segmentName } from '../log/segment-names.ts'
@@ -471,14 +471,18 @@ describe('a segment that is missing after a compacted one', () => {
     )
     expect(await cut(0)).toMatchObject({ endOffset: 6 })
     expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])
-    expect(guardEndOffsetOf(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))).toBe(6)
+    expect(
+      parseGuardIfIntact(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))?.endOffset,
+    ).toBe(6)
   })
 
   test('is accepted by the repair of a copy, whose guard would show the next loss', async () => {
     const { disk, clock, close } = await openWithGap()
     await close()
     await repairCopy({ disk, clock, root: ROOT, isSurelyCopy: true })
-    expect(guardEndOffsetOf(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))).toBe(7)
+    expect(
+      parseGuardIfIntact(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))?.endOffset,
+    ).toBe(7)
   })
 })
 

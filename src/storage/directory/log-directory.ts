@@ -35,6 +35,7 @@ import {
   type ReplicaCheckpoint,
   type ReplicaHardState,
   type ReplicaLoss,
+  replicaCountOf,
 } from '../log/replica-checkpoint.ts'
 import { folderName } from '../log/segment-names.ts'
 import { LogSweep } from '../log/tail/log-sweep.ts'
@@ -221,7 +222,7 @@ export class LogDirectory {
       full: undefined,
       isClosing: false,
       fail: error => this.journal.fail(error),
-      hasPeers: identity => hasPeers(this.hardStateOf(identity)),
+      hasPeers: identity => replicaCountOf(this.hardStateOf(identity)) > 1,
       recordDirectBytes: bytes => {
         if (this.#checkpoints.recordDirectBytes(bytes)) this.#background.add(this.#checkpoints.request())
       },
@@ -388,7 +389,7 @@ export class LogDirectory {
       entries,
       settings,
       isTaken,
-      isAlone: !hasPeers(replica),
+      isAlone: replicaCountOf(replica) <= 1,
     })
     const { state, damage, known: knownPlace } = recovered
     const log = new PartitionLog(this.#environment, identity, { topic, folder }, settings, state)
@@ -752,8 +753,4 @@ export class LogDirectory {
 /** Returns the disk through which the files of a log directory are changed. */
 export function diskOf(directories: readonly LogDirectory[], root: string): Disk {
   return directories.find(directory => directory.root === root)!.environment.disk
-}
-
-function hasPeers({ voters }: ReplicaHardState): boolean {
-  return voters.members.length + voters.learners.length > 1
 }

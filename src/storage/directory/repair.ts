@@ -25,7 +25,7 @@ import {
 } from '../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { readBase } from '../log/base-file.ts'
-import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
+import { GuardBuilder, parseGuardIfIntact } from '../log/guard.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { makePartitionFolder } from '../log/partition-metadata.ts'
 import { withoutEnded } from '../log/producers/producer-snapshot.ts'
@@ -250,7 +250,7 @@ class Repair {
       if (end.reason)
         throw new CorruptionError(file, end.position, `${end.reason}; truncate there or earlier`)
       due = mayHaveGaps
-        ? Math.min(bases[bases.indexOf(segment) + 1]!, guardEndOffsetOf(guard) ?? Infinity)
+        ? Math.min(bases[bases.indexOf(segment) + 1]!, parseGuardIfIntact(guard)?.endOffset ?? Infinity)
         : end.offset
     }
     return last!

@@ -6,7 +6,7 @@ import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
-import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
+import { GuardBuilder, parseGuardIfIntact } from '../log/guard.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { LogCleaner } from './log-cleaner.ts'
 import { Scrubber } from './scrubber.ts'
@@ -143,6 +143,6 @@ test.each([HOUR_MS, 0])(
       await first.disk.syncDirectory(FOLDER)
       const one = await open(first.disk)
       await wait(100_000)
-      expect(guardEndOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
+      expect(parseGuardIfIntact(await readWhole(one.disk, segment.file('.guard')))?.endOffset).toBe(6)
     }, intervalMs),
 )

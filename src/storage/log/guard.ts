@@ -159,10 +159,10 @@ export class SegmentGuard {
   }
 }
 
-/** Returns the end offset in a `.guard` file. Returns undefined if there is none, or the file is damaged. */
-export function guardEndOffsetOf(bytes: Buffer | undefined): number | undefined {
+/** Parses a `.guard` file. Returns undefined if there is none, or if it is damaged. */
+export function parseGuardIfIntact(bytes: Buffer | undefined): SegmentGuard | undefined {
   try {
-    return bytes && SegmentGuard.parse(bytes, 'guard').endOffset
+    return bytes && SegmentGuard.parse(bytes, 'guard')
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return undefined

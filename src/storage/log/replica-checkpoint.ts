@@ -146,6 +146,11 @@ export const NO_HARD_STATE: ReplicaHardState = {
   termStart: null,
 }
 
+/** Counts the replicas of a log, including those that do not vote yet. */
+export function replicaCountOf({ voters }: Pick<ReplicaHardState, 'voters'>): number {
+  return voters.members.length + voters.learners.length
+}
+
 /** Describes the files of a log that begins at `offset`, and has no records yet. */
 export function beginningAt(offset: number) {
   return {
