@@ -61,6 +61,9 @@ interface Repair {
   nextTransferAt: number
 }
 
+/** `unproven`: no peer has a batch in the gap, or knows its cause. `unknown`: some have not answered. */
+type GapVerdict = 'lost' | 'compacted' | 'unproven' | 'unknown'
+
 const REPAIR_BACKOFF = { minMs: 100, maxMs: 5_000 }
 const TRANSFER_BACKOFF = { minMs: 100, maxMs: 60_000 }
 /** Time after which damage that is left is looked at again. The disk may have failed only for a while. */
@@ -184,8 +187,8 @@ export class SegmentRepairs {
       Object.assign(repair, { damage, verifiedAt: clock.mono() })
     }
     const gap = repair.damage?.isUnprovenGap ? await this.#judgeGap(repair, repair.damage) : undefined
-    if (gap === 'compacted')
-      repair.damage = await verifySegment(log, environment, segment, pace, { acceptsGap: true })
+    if (gap === 'compacted' || gap === 'unproven')
+      repair.damage = await verifySegment(log, environment, segment, pace, { acceptsGap: gap })
     if (!repair.damage) return true
     if (!isReported) this.#report(repair, repair.damage)
     if (gap === 'unknown') return this.#postpone(repair, 'no copy')
@@ -218,7 +221,7 @@ export class SegmentRepairs {
   }
 
   /** One peer can prove that compaction has left a gap. Without proof, all must confirm that they lack it. */
-  async #judgeGap(repair: Repair, { offset }: SegmentDamage): Promise<'compacted' | 'lost' | 'unknown'> {
+  async #judgeGap(repair: Repair, { offset }: SegmentDamage): Promise<GapVerdict> {
     const replica = this.#replicaOf(repair)
     if (!replica) return 'unknown'
     const evidence = await this.#options.quorum!.patchPeers.gapEvidence(
@@ -227,7 +230,8 @@ export class SegmentRepairs {
       repair.segment.endOffset!,
     )
     if (evidence.includes('batches')) return 'lost'
-    return evidence.includes('compacted') || !evidence.includes(undefined) ? 'compacted' : 'unknown'
+    if (evidence.includes('compacted')) return 'compacted'
+    return evidence.includes(undefined) ? 'unknown' : 'unproven'
   }
 
   #reachesMajorityOfOthers({ id: own, identity, voters }: Replica): boolean {

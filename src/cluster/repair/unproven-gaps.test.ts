@@ -10,7 +10,7 @@ import { SimulatedCluster } from '../../../test/support/fixtures/simulated-clust
 import { backUpHost, recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { CorruptionError, type Disk, readWhole, replaceFile } from '../../base/disk.ts'
-import { silentLogger } from '../../base/logger.ts'
+import { type Logger, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
@@ -74,13 +74,15 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     await fixture.moveLeader('t', 1)
   }
 
-  const play = (brokers: number, scenario: (fixture: TierFixture) => Promise<void>) => {
+  const play = (brokers: number, scenario: (fixture: TierFixture, warnings: string[]) => Promise<void>) => {
+    const warnings: string[] = []
+    const logger: Logger = { ...silentLogger, warn: ({ event }) => void warnings.push(event) }
     return TierFixture.play(
       async fixture => {
         await fill(fixture)
-        await scenario(fixture)
+        await scenario(fixture, warnings)
       },
-      { brokers, logger: silentLogger, settings: { 'loggerhead.retention.initial.delay.ms': 0 } },
+      { brokers, logger, settings: { 'loggerhead.retention.initial.delay.ms': 0 } },
     )
   }
 
@@ -127,7 +129,11 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     play(3, async fixture => {
       await damage(fixture, [1], { losesBatch: true })
       const { log } = fixture.cluster.partitionOn(1)
-      const search = findOffsetAtTimestamp(log, fixture.cluster.client.clock.wall() - HOUR_MS, log.committedEnd)
+      const search = findOffsetAtTimestamp(
+        log,
+        fixture.cluster.client.clock.wall() - HOUR_MS,
+        log.committedEnd,
+      )
       await expect(search).rejects.toThrow(CorruptionError)
     }))
 
@@ -161,7 +167,7 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     ['two of three replicas', [1, 2], 3],
     ['all three replicas', [1, 2, 3], 3],
   ])('a gap that compaction has left on %s causes no rebuild', (_, nodeIds, brokers) =>
-    play(brokers, async fixture => {
+    play(brokers, async (fixture, warnings) => {
       const { cluster } = fixture
       const { voters } = fixture.leader('t').replica
       await damage(fixture, nodeIds)
@@ -170,6 +176,7 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
       for (const nodeId of nodeIds) expect(await valuesOn(cluster, nodeId)).toEqual(['b', 'c', 'e'])
       expect(fixture.replicas('t').filter(({ log }) => !log.damagedSegments.isEmpty)).toEqual([])
       expect(fixture.leader('t').replica.voters).toEqual(voters)
+      if (brokers > 1) expect(warnings.includes('gap-unproven')).toBe(nodeIds.length === brokers)
     }),
   )
 })

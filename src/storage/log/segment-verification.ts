@@ -42,20 +42,29 @@ export interface ExpectedBatches {
   visit?(batch: WalkedBatch): void
 }
 
+interface VerifyOptions {
+  /** True if a guard of version 1 is written again with its end offset. */
+  upgradesGuard?: boolean
+  /**
+   * Lets a damaged guard before a gap be written again. `compacted`: a peer has proved that compaction left
+   * the gap. `unproven`: no peer has a batch there, which is only logged.
+   */
+  acceptsGap?: 'compacted' | 'unproven'
+}
+
 /** With the smallest batches, the check of this many bytes takes about 10 ms of the event loop. */
 const CHUNK_BYTES = 256 << 10
 
 /**
  * Returns the first damage in the part of a segment that has landed, or undefined if there is none. Throws
- * SegmentGoneError if the segment leaves the log in the meantime. With `upgradesGuard`, a guard of version 1
- * is written again with its end offset. With `acceptsGap`, so is a damaged guard before an unproven gap.
+ * SegmentGoneError if the segment leaves the log in the meantime.
  */
 export async function verifySegment(
   log: PartitionLog,
   environment: LogEnvironment,
   segment: LogSegment,
   pace: ReadThrottle,
-  { upgradesGuard = false, acceptsGap = false } = {},
+  { upgradesGuard, acceptsGap }: VerifyOptions = {},
 ): Promise<SegmentDamage | undefined> {
   const to = landedEndOf(log, segment)
   const isSealed = segment !== log.active && !log.unsealed.some(one => one.segment === segment)
@@ -90,7 +99,7 @@ export async function verifySegment(
     if (segment.isDeleted) return
     if (needsIndexes) await segment.restoreIndexes('an index does not match the batches')
     if (needsGuard) await segment.writeGuard()
-    if (needsGuard) warnOfUnprovenGap(environment, segment, batchesEnd)
+    if (needsGuard && acceptsGap !== 'compacted') warnOfUnprovenGap(environment, segment, batchesEnd)
   })
   return undefined
 }
