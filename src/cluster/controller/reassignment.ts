@@ -17,6 +17,7 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
+ * - A replica without known corruption stays while it may be the only good copy.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
@@ -37,6 +38,8 @@ export interface ReassignmentProgress {
   readonly leaderId: number
   /** Ids of the brokers whose replicas have caught up, learners and voters. */
   readonly caughtUp: readonly number[]
+  /** Ids of the brokers that have found corrupt segments, which a patch may still repair. */
+  readonly corrupt?: readonly number[]
   /**
    * Returns whether a replica no longer takes part, because its disk is lost or it has forgotten something.
    */
@@ -81,7 +84,7 @@ export function replaceLost(image: PartitionImage): PartitionImage {
 
 /**
  * Returns the partition after the next step. Returns null if there is none at the moment, because learners
- * have to catch up, or because only the leader has to leave. It must then hand over first.
+ * have to catch up, corruption has to be repaired, or only the leader has to leave, which hands over first.
  */
 export function nextReassignmentStep(
   image: PartitionImage,
@@ -104,7 +107,9 @@ export function nextReassignmentStep(
   const spare = damaged.find(one => isSpare(image, one, progress))
   if (spare) return addLearners(withoutVoter(image, spare, []), progress.directoryOn)
   const isUnwanted = isUnwantedIn(image)
-  const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId)
+  const superfluous = voters.filter(
+    one => isUnwanted(one) && one.nodeId !== progress.leaderId && !mayBeLastGoodCopy(image, one, progress),
+  )
   // A replica that is late or away leaves first. Otherwise, the rest might lack a majority.
   const old = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId)) ?? superfluous[0]
   if (old && progress.keepsObservers)
@@ -114,6 +119,17 @@ export function nextReassignmentStep(
   const missing = addLearners(image, progress.directoryOn)
   if (missing !== image) return missing
   return damaged.length > 0 && voters.length > 1 ? null : end(image)
+}
+
+/** Returns whether a voter is intact, while no other intact one is in sync. */
+function mayBeLastGoodCopy(
+  { voters }: PartitionImage,
+  one: ReplicaImage,
+  { leaderId, caughtUp, corrupt = [], isDamaged }: ReassignmentProgress,
+): boolean {
+  const intact = voters.filter(voter => !corrupt.includes(voter.nodeId) && !isDamaged?.(voter))
+  const isInSync = ({ nodeId }: ReplicaImage) => nodeId === leaderId || caughtUp.includes(nodeId)
+  return intact.includes(one) && !intact.some(other => other !== one && isInSync(other))
 }
 
 /** Returns whether the other voters can go on without one, and can fill a new replica. */

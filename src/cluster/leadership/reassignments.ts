@@ -91,8 +91,12 @@ export class Reassignments {
     const image = topic.partitions[index]!
     const replica = partitions.findById(topic.topicId, index)?.replica
     if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
-    if (mustTransferLeadership(image, nodeId)) {
-      const successor = image.wanted.find(
+    const corrupt = [...quorum.patchPeers.damagedIn(replica.identity)]
+    if (!replica.log.damagedSegments.isEmpty) corrupt.push(nodeId)
+    // A leader with the only good copy stays, and reports, until a wanted replica is repaired or rebuilt.
+    const successors = image.wanted.filter(id => corrupt.includes(nodeId) || !corrupt.includes(id))
+    if (mustTransferLeadership(image, nodeId) && successors.length > 0) {
+      const successor = successors.find(
         id => replica.inSync.includes(id) && quorum.replicas.canServe(replica.identity, id),
       )
       const claim = quorum.replicas.leaders.find(logIdentityOf(topic, index))
@@ -102,7 +106,7 @@ export class Reassignments {
     if (!replica.isReadyForNextVoters) return undefined
     const caughtUp = replica.followers?.caughtUp(clock.mono()) ?? []
     const { topicId, votersVersion } = { ...topic, ...image }
-    return { topicId, partition: index, votersVersion, caughtUp }
+    return { topicId, partition: index, votersVersion, caughtUp, corrupt }
   }
 
   async #advance(leaderId: number, ready: readonly ReadyPartition[]): Promise<void> {
