@@ -224,13 +224,11 @@ export class SegmentRepairs {
   async #judgeGap(repair: Repair, { offset }: SegmentDamage): Promise<GapVerdict> {
     const replica = this.#replicaOf(repair)
     if (!replica) return 'unknown'
-    const evidence = await this.#options.quorum!.patchPeers.gapEvidence(
-      replica,
-      offset,
-      repair.segment.endOffset!,
-    )
+    const endOffset = repair.segment.endOffset!
+    const evidence = await this.#options.quorum!.patchPeers.gapEvidence(replica, offset, endOffset)
     if (evidence.includes('batches')) return 'lost'
-    if (evidence.includes('compacted')) return 'compacted'
+    // The peer may have dropped a tombstone in the gap. Unless this log has applied it, a value would return.
+    if (evidence.includes('compacted')) return endOffset <= repair.log.cleanedTo ? 'compacted' : 'lost'
     return evidence.includes(undefined) ? 'unknown' : 'unproven'
   }
 

@@ -18,6 +18,11 @@ import { recoverSwaps } from '../../storage/log/compaction/cleaner-swap.ts'
 import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 import { findOffsetAtTimestamp } from '../../storage/log/timestamp-search.ts'
 
+interface Loss {
+  losesBatch?: boolean
+  losesFile?: string
+}
+
 const GUARD_FAULTS = [
   { fault: 'empty', spoil: (disk: Disk, path: string) => replaceFile(disk, path, Buffer.alloc(0)) },
   { fault: 'missing', spoil: (disk: Disk, path: string) => disk.remove(path) },
@@ -41,17 +46,21 @@ async function fill(fixture: TierFixture): Promise<void> {
   await fixture.moveLeader('t', 1)
   await append(fixture, ['a', 'b'], 2 * HOUR_MS)
   await append(fixture, ['c', 'd'])
-  for (const { context } of cluster.brokers.values()) {
-    const { log } = context.cluster.partitions.require('t', 0)
-    const directory = context.directories[0]!
-    await log.rollEarly()
-    await directory.checkpoint()
-    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
-    await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt([1, 2]), keep: batch => batch })
-    log.markCleaned(4)
-    await directory.checkpoint()
-  }
+  for (const nodeId of cluster.nodes) await compact(cluster, nodeId, [1, 2])
   await append(fixture, ['e'])
+}
+
+/** Merges all records of a broker's replica into one closed segment, which keeps only these offsets. */
+async function compact(cluster: SimulatedCluster, nodeId: number, offsets: number[]): Promise<void> {
+  const { log } = cluster.partitionOn(nodeId)
+  const directory = cluster.brokers.get(nodeId)!.context.directories[0]!
+  await log.rollEarly()
+  await directory.checkpoint()
+  const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
+  const batches = rewriter.batchesAt(offsets)
+  await rewriter.rewrite(log.segments.slice(0, -1), { batches, keep: batch => batch })
+  log.markCleaned(log.endOffset)
+  await directory.checkpoint()
 }
 
 /** Returns the values of a broker's replica, or the error of the read. */
@@ -60,7 +69,7 @@ const valuesOn = (cluster: SimulatedCluster, nodeId: number) =>
 
 describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
   /** Restarts some brokers without their guards. With `losesBatch`, they also lose `c`. */
-  async function damage(fixture: TierFixture, nodeIds: number[], { losesBatch = false } = {}): Promise<void> {
+  async function restart(fixture: TierFixture, nodeIds: number[], { losesBatch, losesFile }: Loss) {
     const { cluster } = fixture
     const segment = fixture.leader('t').log.segments[0]!
     await Promise.all(nodeIds.map(nodeId => cluster.brokers.get(nodeId)!.close()))
@@ -68,9 +77,15 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
       await spoil(disk, segment.file('.guard'))
       const bytes = await readWhole(disk, segment.path)
       if (losesBatch) await replaceFile(disk, segment.path, bytes.subarray(0, batchBytesOf(bytes, 0)))
+      if (losesFile) await disk.remove(losesFile)
     }
     await Promise.all(nodeIds.map(nodeId => cluster.start(nodeId)))
-    await cluster.pause(2_000)
+  }
+
+  /** Works like `restart`, and then lets broker 1 lead. */
+  async function damage(fixture: TierFixture, nodeIds: number[], loss: Loss = {}): Promise<void> {
+    await restart(fixture, nodeIds, loss)
+    await fixture.cluster.pause(2_000)
     await fixture.moveLeader('t', 1)
   }
 
@@ -151,6 +166,38 @@ describe.each(GUARD_FAULTS)('with a guard that is $fault,', ({ spoil }) => {
     }),
   )
 
+  test('a replica that has lost a tombstone, which the others have dropped, does not revive the value', () =>
+    play(3, async fixture => {
+      const { cluster } = fixture
+      const tombstones = ['b', 'e'].map(key => ({ key, value: null, timestamp: 1 }))
+      await (await fixture.leader('t').append(buildBatch(tombstones), null)).done
+      await cluster.pause(3_000)
+      for (const nodeId of [2, 3]) await compact(cluster, nodeId, [2])
+      const { log } = cluster.partitionOn(1)
+      await log.rollEarly()
+      await append(fixture, ['f'])
+      await damage(fixture, [1], { losesFile: log.segments[1]!.path })
+      await valuesOn(cluster, 1)
+      await cluster.pause(30_000)
+      expect(await valuesOn(cluster, 1)).toEqual(['c', 'f'])
+    }))
+
+  test('the only voter is rebuilt if a learner has the batch that it has lost', () =>
+    play(3, async fixture => {
+      const { cluster } = fixture
+      await cluster.reassign('t', [1])
+      await fixture.alter('t', { 'min.insync.replicas': 1 })
+      await cluster.until(() => cluster.findPartition(2) === undefined)
+      await append(fixture, Array(12).fill('x'.repeat(450_000)))
+      await cluster.reassign('t', [1, 2])
+      while ((cluster.findPartition(2)?.log.durableEnd ?? 0) < 5) await cluster.pause(1)
+      expect(cluster.partitionOn(1).replica.voters.learners).toHaveLength(1)
+      await restart(fixture, [1], { losesBatch: true })
+      await valuesOn(cluster, 1)
+      await cluster.pause(30_000)
+      expect((await valuesOn(cluster, 1)).slice(0, 3)).toEqual(['b', 'c', 'e'])
+    }))
+
   test('a replica that has lost a batch is rebuilt, even if no replica has a guard', () =>
     play(3, async fixture => {
       const { cluster } = fixture
@@ -213,9 +260,14 @@ describe('a compacted segment of the metadata log', () => {
     brokers.get(nodeId)!.context.cluster.metadataLog.replica
 
   /** The topic `t` on broker 2 is the last change in the first segment, which is compacted. */
-  const play = (scenario: (cluster: SimulatedCluster) => Promise<void>) =>
+  const play = (scenario: (cluster: SimulatedCluster) => Promise<void>, settings = {}) =>
     SimulatedCluster.playOn(
-      { brokers: 3, services: [], logger: silentLogger, settings: { 'log.cleaner.backoff.ms': 500 } },
+      {
+        brokers: 3,
+        services: [],
+        logger: silentLogger,
+        settings: { 'log.cleaner.backoff.ms': 500, ...settings },
+      },
       async cluster => {
         await cluster.pause(2_000)
         await cluster.createTopic('t', [[2]])
@@ -263,18 +315,37 @@ describe('a compacted segment of the metadata log', () => {
       expect(context.cluster.metadata.findTopic('later')).toBeDefined()
     }))
 
+  test('that has a gap on the only voter is recovered from an observer', () =>
+    play(
+      async cluster => {
+        await loseEnd(cluster, 1)
+        await expect(cluster.start(1)).rejects.toThrow('no guard explains')
+        for (const host of cluster.hosts.values()) host.kill()
+        await recoverHost(cluster.hosts.get(2)!, ['/data'])
+        const { context } = await cluster.start(2)
+        expect(context.cluster.isController).toBe(true)
+        expect(context.cluster.metadata.findTopic('t')).toBeDefined()
+      },
+      { 'loggerhead.metadata.voters': '1' },
+    ))
+
+  const followersOf = (cluster: SimulatedCluster) =>
+    cluster.nodes.filter(nodeId => !replicaOn(cluster, nodeId).isServing)
+
+  /** Corrupts the segment on some nodes, and waits until each of them votes with a new copy. */
+  async function corruptUntilReplaced(cluster: SimulatedCluster, nodeIds: number[]): Promise<void> {
+    const old = nodeIds.map(nodeId => replicaOn(cluster, nodeId).id)
+    for (const nodeId of nodeIds) {
+      const { log } = replicaOn(cluster, nodeId)
+      cluster.hosts.get(nodeId)!.disk.flip(log.segments[0]!.path, 70)
+      log.damagedSegments.add(log.segments[0]!)
+    }
+    await cluster.until(() => {
+      const { members } = replicaOn(cluster, 1).voters
+      return members.length === 3 && !members.some(id => old.includes(id))
+    }, 120_000)
+  }
+
   test('that is corrupt on both followers is replaced on one after the other', () =>
-    play(async cluster => {
-      const followers = cluster.nodes.filter(nodeId => !replicaOn(cluster, nodeId).isServing)
-      const old = followers.map(nodeId => replicaOn(cluster, nodeId).id)
-      for (const nodeId of followers) {
-        const { log } = replicaOn(cluster, nodeId)
-        cluster.hosts.get(nodeId)!.disk.flip(log.segments[0]!.path, 70)
-        log.damagedSegments.add(log.segments[0]!)
-      }
-      await cluster.until(() => {
-        const { members } = replicaOn(cluster, 1).voters
-        return members.length === 3 && !members.some(id => old.includes(id))
-      })
-    }))
+    play(cluster => corruptUntilReplaced(cluster, followersOf(cluster))))
 })

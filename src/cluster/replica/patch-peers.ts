@@ -136,10 +136,10 @@ export class PatchPeers {
     }
   }
 
-  /** Asks each other voter what it has in a range of offsets. Undefined stands for one that cannot tell. */
+  /** Asks each other replica what it has in a range of offsets. Undefined stands for no answer. */
   gapEvidence({ id, identity, voters }: Replica, offset: number, endOffset: number) {
     const request = { ...groupFields(identity, -1), offset, endOffset }
-    const others = voters.members.filter(member => member !== id).map(nodeOf)
+    const others = [...voters.members, ...voters.learners].filter(other => other !== id).map(nodeOf)
     return Promise.all(
       others.map(other => this.#ask(other, gapEvidenceMethod, request).catch(() => undefined)),
     )
