@@ -77,6 +77,8 @@ export class MetadataRepair {
   #loneChecks = 0
   /** On the leader: the voter that was last allowed to give up its copy. */
   #leave: { readonly id: string; readonly untilMs: number } | undefined
+  /** On the leader: the time from which no leave of an earlier term can still be on its way. */
+  #grantsFrom = { term: -1, atMs: 0 }
 
   constructor(options: MetadataRepairOptions) {
     this.#options = options
@@ -223,9 +225,11 @@ export class MetadataRepair {
   /** Two damaged voters would otherwise each count on the other, and leave the log without a majority. */
   #grantLeave(id: string): boolean {
     if (!this.#replica?.isServing) return false
-    const { voters, inSync } = this.#replica
+    const { voters, inSync, term } = this.#replica
     if (!voters.members.includes(id)) return true
     const [last, now] = [this.#leave, this.#options.clock.mono()]
+    if (this.#grantsFrom.term !== term) this.#grantsFrom = { term, atMs: now + 2 * ASK_TIMEOUT_MS }
+    if (now < this.#grantsFrom.atMs) return false
     if (last && last.id !== id && voters.members.includes(last.id) && now < last.untilMs) return false
     if (inSync.filter(nodeId => nodeId !== nodeOf(id)).length * 2 <= voters.members.length) return false
     this.#leave = { id, untilMs: now + LEAVE_MS }

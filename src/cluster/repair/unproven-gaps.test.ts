@@ -4,11 +4,12 @@
  *
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { backUpHost, recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
+import { pause } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readWhole, replaceFile } from '../../base/disk.ts'
 import { type Logger, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -17,6 +18,7 @@ import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
 import { recoverSwaps } from '../../storage/log/compaction/cleaner-swap.ts'
 import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 import { findOffsetAtTimestamp } from '../../storage/log/timestamp-search.ts'
+import { METADATA_LOG } from '../metadata/metadata-log.ts'
 
 interface Loss {
   losesBatch?: boolean
@@ -348,4 +350,30 @@ describe('a compacted segment of the metadata log', () => {
 
   test('that is corrupt on both followers is replaced on one after the other', () =>
     play(cluster => corruptUntilReplaced(cluster, followersOf(cluster))))
+
+  test('that is corrupt on a new controller stays there while the leave of another node may be late', () =>
+    play(async cluster => {
+      const followers = followersOf(cluster)
+      const leader = cluster.nodes.find(nodeId => !followers.includes(nodeId))!
+      const quorumOf = (nodeId: number) => cluster.brokers.get(nodeId)!.context.cluster.quorum!
+      let isDelayed = false
+      let hasStayed = false
+      for (const nodeId of followers) {
+        const { peers } = quorumOf(nodeId)
+        const call = peers.call.bind(peers)
+        vi.spyOn(peers, 'call').mockImplementation(async (to, method, ...rest) => {
+          const answer = await call(to, method, ...rest)
+          if (method.name !== 'repair.mayLeave' || !answer || isDelayed) return answer
+          isDelayed = true
+          const { transfers, leaders } = quorumOf(leader).replicas
+          const successor = followers.find(other => other !== nodeId)!
+          transfers.ask([leaders.find(METADATA_LOG)!], successor)
+          await pause(cluster.client.clock, 400, 'late-leave')
+          hasStayed = replicaOn(cluster, successor).isServing
+          return answer
+        })
+      }
+      await corruptUntilReplaced(cluster, followers)
+      expect(hasStayed).toBe(true)
+    }))
 })
