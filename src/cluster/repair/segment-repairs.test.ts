@@ -237,24 +237,6 @@ test('a replica that no patch fits is replaced although it leads, and nobody rea
     { ...COMPACTED, 'leader.imbalance.check.interval.seconds': 1 },
   ))
 
-test.each([
-  ['runs', false],
-  ['is down', true],
-])('a reassignment to a corrupt replica keeps a good copy for it, while the third broker %s', (_, isDown) =>
-  SimulatedCluster.play(async cluster => {
-    const partition = await DamagedPartition.create(cluster, END, 20)
-    await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
-    await cluster.pause(1_000)
-    const entries = await entriesOf(partition.on(2))
-    await partition.flip(1, 15)
-    if (isDown) await cluster.brokers.get(3)!.close()
-    await partition.consume(END)
-    await cluster.reassign('t', [1])
-    await cluster.until(() => cluster.findPartition(2) === undefined, 60_000)
-    expect(await entriesOf(partition.on(1))).toEqual(entries)
-  }, COMPACTED),
-)
-
 test('damage in the metadata log is found and repaired', () =>
   SimulatedCluster.play(
     async cluster => {

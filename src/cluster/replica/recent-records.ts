@@ -6,6 +6,7 @@
  * disk.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { CorruptionError } from '../../base/disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import { isEndGap } from '../../storage/log/offset-gaps.ts'
@@ -54,7 +55,15 @@ export async function recordsToCatchUp(
   bytesMax = Infinity,
 ): Promise<LogSlice> {
   const end = log.durableEnd
-  const slice = await log.read(from, Math.min(bytesMax, CATCH_UP_BYTES), end, true)
+  let slice: LogSlice
+  try {
+    slice = await log.read(from, Math.min(bytesMax, CATCH_UP_BYTES), end, true)
+  } catch (error) {
+    // If the damage lies behind a gap, the follower must pass the gap: the next leader may fail before it.
+    const damaged = log.segments.find(({ path }) => error instanceof CorruptionError && path === error.file)
+    if (damaged && (await isEndGap(log, from, damaged.baseOffset))) return emptyEnd(log, damaged.baseOffset)
+    throw error
+  }
   if (slice.nextOffset === from && (await isEndGap(log, from, end))) return joined(slice, emptyEnd(log, end))
   if (slice.nextOffset < log.durableEnd || log.durableEnd === log.endOffset) return slice
   // Only records that are still being written are missing. With them, the follower is in step again.
