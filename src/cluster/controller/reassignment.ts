@@ -17,7 +17,8 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
- * - A replica without known corruption stays while it may be the only good copy.
+ * - An in-sync voter stays while all other in-sync voters are known to be corrupt. One that is away may
+ *   leave, or a dead broker could never be removed.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
@@ -121,15 +122,15 @@ export function nextReassignmentStep(
   return damaged.length > 0 && voters.length > 1 ? null : end(image)
 }
 
-/** Returns whether a voter is intact, while no other intact one is in sync. */
+/** Returns whether a voter may have batches that no other can read. It may be corrupt elsewhere itself. */
 function mayBeLastGoodCopy(
   { voters }: PartitionImage,
   one: ReplicaImage,
   { leaderId, caughtUp, corrupt = [], isDamaged }: ReassignmentProgress,
 ): boolean {
-  const intact = voters.filter(voter => !corrupt.includes(voter.nodeId) && !isDamaged?.(voter))
-  const isInSync = ({ nodeId }: ReplicaImage) => nodeId === leaderId || caughtUp.includes(nodeId)
-  return intact.includes(one) && !intact.some(other => other !== one && isInSync(other))
+  const inSync = voters.filter(({ nodeId }) => nodeId === leaderId || caughtUp.includes(nodeId))
+  const isCorrupt = (voter: ReplicaImage) => corrupt.includes(voter.nodeId) || isDamaged?.(voter)
+  return inSync.includes(one) && inSync.every(other => other === one || isCorrupt(other))
 }
 
 /** Returns whether the other voters can go on without one, and can fill a new replica. */

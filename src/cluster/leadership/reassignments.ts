@@ -93,14 +93,13 @@ export class Reassignments {
     if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
     const corrupt = [...quorum.patchPeers.damagedIn(replica.identity)]
     if (!replica.log.damagedSegments.isEmpty) corrupt.push(nodeId)
-    // A leader with the only good copy stays, and reports, until a wanted replica is repaired or rebuilt.
-    const successors = image.wanted.filter(id => corrupt.includes(nodeId) || !corrupt.includes(id))
-    if (mustTransferLeadership(image, nodeId) && successors.length > 0) {
-      const successor = successors.find(
-        id => replica.inSync.includes(id) && quorum.replicas.canServe(replica.identity, id),
-      )
+    // Without an intact successor, the leader stays, and reports, so that the controller can rebuild one.
+    const mayLead = (id: number) =>
+      replica.inSync.includes(id) && !corrupt.includes(id) && quorum.replicas.canServe(replica.identity, id)
+    const successor = mustTransferLeadership(image, nodeId) ? image.wanted.find(mayLead) : undefined
+    if (successor !== undefined) {
       const claim = quorum.replicas.leaders.find(logIdentityOf(topic, index))
-      if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
+      if (claim) quorum.replicas.transfers.ask([claim], successor)
       return undefined
     }
     if (!replica.isReadyForNextVoters) return undefined

@@ -1,0 +1,121 @@
+/**
+ * Reassigns a compacted partition whose replicas are corrupt. No patch fits such a replica, so it must be
+ * rebuilt, and the reassignment must neither remove what that requires nor wait for ever.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
+import { DamagedPartition, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
+import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
+
+const UNPACED = { pause: () => undefined, isStopped: () => false }
+const OFFSETS = Array.from({ length: 35 }, (_, offset) => offset)
+/** Compaction leaves a gap at the end of each closed segment. */
+const KEPT = OFFSETS.filter(offset => offset % 10 !== 9)
+
+/** Plays a scenario on four brokers, of which `nodeIds` have the partition. */
+const play = (nodeIds: number[], scenario: (cluster: SimulatedCluster) => Promise<void>) =>
+  SimulatedCluster.playOn(
+    { brokers: 4, services: [], logger: silentLogger, settings: { ...UNCACHED, 'min.insync.replicas': 1 } },
+    async cluster => {
+      const partition = new DamagedPartition(cluster, 't')
+      await cluster.createTopic('t', [nodeIds])
+      await cluster.until(() => partition.leader !== -1)
+      for (const offset of OFFSETS) {
+        await partition.append(`key ${offset}`)
+        if (KEPT.includes(offset)) continue
+        await cluster.pause(300)
+        for (const nodeId of nodeIds) cluster.partitionOn(nodeId).log.roll()
+      }
+      await cluster.pause(1_000)
+      for (const nodeId of nodeIds) await compact(cluster, nodeId)
+      await scenario(cluster)
+    },
+  )
+
+async function compact(cluster: SimulatedCluster, nodeId: number): Promise<void> {
+  const { log } = cluster.partitionOn(nodeId)
+  const directory = cluster.brokers.get(nodeId)!.context.directories[0]!
+  await directory.checkpoint()
+  for (const segment of log.segments.slice(0, -1)) {
+    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
+    const offsets = KEPT.filter(offset => offset >= segment.baseOffset && offset < segment.endOffset!)
+    await rewriter.rewrite([segment], { batches: rewriter.batchesAt(offsets), keep: batch => batch })
+  }
+  log.markCleaned(log.active!.baseOffset)
+  await directory.checkpoint()
+  log.dropTail()
+}
+
+/** Corrupts the batch at the first offset on broker 1, and so on. A read then finds each. */
+async function corrupt(cluster: SimulatedCluster, ...offsets: number[]): Promise<void> {
+  for (const [at, offset] of offsets.entries()) await new DamagedPartition(cluster, 't').flip(at + 1, offset)
+  for (const at of offsets.keys())
+    await expect(entriesOf(cluster.partitionOn(at + 1))).rejects.toThrow('corrupt')
+}
+
+const imageOf = ({ brokers }: SimulatedCluster) =>
+  brokers.get(1)!.context.cluster.metadata.findTopic('t')!.partitions[0]!
+
+async function expectWholeOn(cluster: SimulatedCluster, nodeIds: number[]): Promise<void> {
+  const isWhole = (nodeId: number) => cluster.findPartition(nodeId)?.log.damagedSegments.isEmpty
+  await cluster.pause(1_000)
+  await cluster.until(() => !isReassigning(imageOf(cluster)) && nodeIds.every(isWhole), 300_000)
+  expect(nodesOf(imageOf(cluster))).toEqual(nodeIds)
+  for (const nodeId of nodeIds)
+    expect((await entriesOf(cluster.partitionOn(nodeId))).map(({ offset }) => offset)).toEqual(KEPT)
+}
+
+test.each([
+  ['runs', false],
+  ['is down', true],
+])('a reassignment to a corrupt replica keeps a good copy for it, while the third broker %s', (_, isDown) =>
+  play([1, 2, 3], async cluster => {
+    if (isDown) await cluster.brokers.get(3)!.close()
+    await corrupt(cluster, 15)
+    await cluster.reassign('t', [1])
+    await expectWholeOn(cluster, [1])
+  }),
+)
+
+test('a corrupt replica stays while it has a batch that all others have lost', () =>
+  play([1, 2, 3], async cluster => {
+    await corrupt(cluster, 5, 5, 25)
+    await cluster.reassign('t', [1, 2])
+    await expectWholeOn(cluster, [1, 2])
+  }))
+
+test('a leader that must leave lets its successors be rebuilt, if one is corrupt and the other lost', () =>
+  play([2, 1], async cluster => {
+    await corrupt(cluster, 15)
+    await cluster.reassign('t', [1, 4])
+    while (!imageOf(cluster).voters.some(({ nodeId }) => nodeId === 4)) await cluster.pause(1)
+    cluster.hosts.get(4)!.kill()
+    cluster.hosts.get(4)!.loseDisk()
+    await cluster.start(4)
+    await expectWholeOn(cluster, [1, 4])
+  }))
+
+test('a dead broker can be removed although all other replicas are corrupt', () =>
+  play([1, 2, 3], async cluster => {
+    await cluster.brokers.get(3)!.close()
+    await corrupt(cluster, 15, 15)
+    await cluster.reassign('t', [1, 2])
+    await cluster.until(() => nodesOf(imageOf(cluster)).length === 2 && !isReassigning(imageOf(cluster)))
+  }))
+
+test.each([
+  [25, 15],
+  [15, 5],
+])('two replicas that are corrupt at %i and %i, around a gap, fill a third one between them', (...offsets) =>
+  play([1, 2], async cluster => {
+    await corrupt(cluster, ...offsets)
+    await cluster.pause(10_000)
+    await cluster.reassign('t', [1, 2, 3])
+    await expectWholeOn(cluster, [1, 2, 3])
+  }),
+)
