@@ -86,6 +86,9 @@ const SLOW_FILES = [
   'src/apply/startup-apply.test.ts',
   'test/browser/demo.test.ts',
   'test/browser/site.test.ts',
+  'test/chaos/external/etcd/validation.test.ts',
+  'test/simulation/directory-moves.test.ts',
+  'src/client/queue/schedules/job-scheduler.fuzz.test.ts',
 ]
 
 /**
