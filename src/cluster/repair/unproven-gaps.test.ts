@@ -345,7 +345,7 @@ describe('a compacted segment of the metadata log', () => {
     await cluster.until(() => {
       const { members } = replicaOn(cluster, 1).voters
       return members.length === 3 && !members.some(id => old.includes(id))
-    }, 120_000)
+    })
   }
 
   test('that is corrupt on both followers is replaced on one after the other', () =>
