@@ -10,9 +10,9 @@ import { readLogBatches } from '../../src/broker/fetching/log-batches.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { IsolationLevel } from '../../src/cluster/partitions/partition.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { SegmentRewriter } from '../../src/storage/log/compaction/segment-rewriter.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
 import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { keepBatches } from '../support/fixtures/damaged-partition.ts'
 import { QueueFixture } from '../support/fixtures/queue-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { TierFixture } from '../support/fixtures/tier-fixture.ts'
@@ -25,19 +25,14 @@ async function leaveGap(cluster: SimulatedCluster, replicas: number[]): Promise<
   await cluster.brokers.get(3)!.close()
   await cluster.produce('t', ['removed'])
   await cluster.pause(3_000)
-  for (const nodeId of replicas.filter(id => id !== 3)) await keepBatches(cluster, nodeId, 't', [0])
+  for (const nodeId of replicas.filter(id => id !== 3)) await keepOnly(cluster, nodeId, 't', [0])
 }
 
 /** Closes the first segment, and removes all its batches except those at some offsets. */
-async function keepBatches(cluster: SimulatedCluster, nodeId: number, topic: string, offsets: number[]) {
-  const { context } = cluster.brokers.get(nodeId)!
-  const { log } = context.cluster.partitions.require(topic, 0)
-  const [directory] = context.directories
+async function keepOnly(cluster: SimulatedCluster, nodeId: number, topic: string, offsets: number[]) {
+  const { log } = cluster.findPartition(nodeId, topic)!
   await log.rollEarly()
-  await directory!.checkpoint()
-  const options = { pause: () => undefined, isStopped: () => false }
-  const rewriter = new SegmentRewriter(log, directory!.environment, options)
-  await rewriter.rewrite([log.segments[0]!], { batches: rewriter.batchesAt(offsets), keep: batch => batch })
+  await keepBatches(cluster, { nodeId, topic, segments: [log.segments[0]!] }, offsets)
 }
 
 /** Empties the guard of the first segment on broker 1, and starts all brokers. */
@@ -106,7 +101,7 @@ test.each(['read_uncommitted', 'read_committed'])('a %s share group reaches the 
     await fixture.produce(1)
     await fixture.produce(1)
     await fixture.cluster.pause(3_000)
-    await keepBatches(fixture.cluster, 1, 'jobs', [0])
+    await keepOnly(fixture.cluster, 1, 'jobs', [0])
     const worker = await fixture.worker('a')
     expect(await worker.fetch()).toBe('0')
     await worker.send('accept', 0)
@@ -128,7 +123,7 @@ test('a read of committed records passes a gap up to an open transaction, and no
     await producer.start()
     await producer.send({ topic: 't', partition: 0 }, [Buffer.from('open')])
     await cluster.pause(3_000)
-    await keepBatches(cluster, 1, 't', [0, 2])
+    await keepOnly(cluster, 1, 't', [0, 2])
     const read = await cluster.partitionOn(1).read(1, 1_000, IsolationLevel.READ_COMMITTED, true)
     expect(read).toMatchObject({ bytes: 0, nextOffset: 2 })
   }))
@@ -158,7 +153,7 @@ test.each([
     for (const value of ['kept', 'removed'])
       await (await fixture.leader('t').append(buildBatch([{ key: value, value, timestamp: 1 }]), null)).done
     await fixture.cluster.pause(3_000)
-    await keepBatches(fixture.cluster, 1, 't', offsets)
+    await keepOnly(fixture.cluster, 1, 't', offsets)
     await fixture.alter('t', { 'remote.storage.enable': true })
     await fixture.untilRemote('t')
     expect(await fixture.consume('t')).toEqual(values)
@@ -178,7 +173,7 @@ test('a gap that no guard confirms is not uploaded, even if compaction has cover
       await fixture.createTopic('t', { 'remote.storage.enable': false })
       for (const value of ['kept', 'lost']) await fixture.produce('t', [value])
       await cluster.pause(3_000)
-      await keepBatches(cluster, 1, 't', [0])
+      await keepOnly(cluster, 1, 't', [0])
       const { log } = fixture.leader('t')
       log.markCleaned(2)
       await cluster.brokers.get(1)!.close()

@@ -17,8 +17,8 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
- * - An in-sync voter stays while all other in-sync voters are known to be corrupt. One that is away may
- *   leave, or a dead broker could never be removed.
+ * - An in-sync voter stays until the leader knows that another copy is intact. One that is away may leave, or
+ *   a dead broker could never be removed.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
@@ -39,8 +39,8 @@ export interface ReassignmentProgress {
   readonly leaderId: number
   /** Ids of the brokers whose replicas have caught up, learners and voters. */
   readonly caughtUp: readonly number[]
-  /** Ids of the brokers that have found corrupt segments, which a patch may still repair. */
-  readonly corrupt?: readonly number[]
+  /** Whether a voter that has to leave may have the only intact copy of some batch. */
+  readonly isUnverified?: boolean
   /**
    * Returns whether a replica no longer takes part, because its disk is lost or it has forgotten something.
    */
@@ -85,7 +85,7 @@ export function replaceLost(image: PartitionImage): PartitionImage {
 
 /**
  * Returns the partition after the next step. Returns null if there is none at the moment, because learners
- * have to catch up, corruption has to be repaired, or only the leader has to leave, which hands over first.
+ * have to catch up, the log has to be verified, or only the leader has to leave, which hands over first.
  */
 export function nextReassignmentStep(
   image: PartitionImage,
@@ -108,11 +108,10 @@ export function nextReassignmentStep(
   const spare = damaged.find(one => isSpare(image, one, progress))
   if (spare) return addLearners(withoutVoter(image, spare, []), progress.directoryOn)
   const isUnwanted = isUnwantedIn(image)
-  const superfluous = voters.filter(
-    one => isUnwanted(one) && one.nodeId !== progress.leaderId && !mayBeLastGoodCopy(image, one, progress),
-  )
+  const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId)
   // A replica that is late or away leaves first. Otherwise, the rest might lack a majority.
-  const old = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId)) ?? superfluous[0]
+  const late = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId))
+  const old = late ?? (progress.isUnverified ? undefined : superfluous[0])
   if (old && progress.keepsObservers)
     return { ...withoutVoter(image, old, leaving), observers: [...image.observers, old] }
   if (old) return withoutVoter(image, old, [...leaving, old])
@@ -122,15 +121,15 @@ export function nextReassignmentStep(
   return damaged.length > 0 && voters.length > 1 ? null : end(image)
 }
 
-/** Returns whether a voter may have batches that no other can read. It may be corrupt elsewhere itself. */
-function mayBeLastGoodCopy(
-  { voters }: PartitionImage,
-  one: ReplicaImage,
-  { leaderId, caughtUp, corrupt = [], isDamaged }: ReassignmentProgress,
-): boolean {
-  const inSync = voters.filter(({ nodeId }) => nodeId === leaderId || caughtUp.includes(nodeId))
-  const isCorrupt = (voter: ReplicaImage) => corrupt.includes(voter.nodeId) || isDamaged?.(voter)
-  return inSync.includes(one) && inSync.every(other => other === one || isCorrupt(other))
+/**
+ * Returns whether the leader must verify its whole log now, because another voter is about to leave. Unless
+ * some replica is known to be corrupt, a new one is proof enough, provided that it is not the only one left.
+ */
+export function mustVerifyLog(image: PartitionImage, leaderId: number, isCorrupt: boolean): boolean {
+  const { voters, learners, wanted } = image
+  const removesFollower = voters.some(({ nodeId }) => nodeId !== leaderId && !wanted.includes(nodeId))
+  const hasFreshSpare = wanted.length > 1 && replicaChangesOf(image).adding.length > 0
+  return learners.length === 0 && removesFollower && (isCorrupt || !hasFreshSpare)
 }
 
 /** Returns whether the other voters can go on without one, and can fill a new replica. */

@@ -6,28 +6,30 @@
  *
  * Each broker watches the partitions that it leads itself. A report can be lost or come late: it names a
  * version of the voters, has no effect if that is no longer the newest, and is repeated.
+ *
+ * A leader never leaves without handing over first. So its own log is the copy that it verifies before
+ * another voter leaves.
  */
-import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { mustTransferLeadership } from '../controller/reassignment.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { mustTransferLeadership, mustVerifyLog } from '../controller/reassignment.ts'
 import { encodePeerMessage, FrameKind, type PeerFrame } from '../links/peer-frame.ts'
 import { VotersReady } from '../links/peer-messages.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import type { MetadataImage, TopicImage } from '../metadata/metadata-image.ts'
 import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
+import { LogVerifier, type LogVerifierOptions } from './log-verifier.ts'
 
 /** A partition whose voters may change, according to its leader. */
 export type ReadyPartition = DecodedOf<typeof VotersReady>['partitions'][number]
 
-export interface ReassignmentsOptions {
+export interface ReassignmentsOptions extends LogVerifierOptions {
   nodeId: number
   metadata: MetadataImage
   partitions: Partitions
   quorum: Quorum
-  clock: Clock
-  tasks: BackgroundTasks
   /** Records the next steps. Called on the controller. */
   advance: (leaderId: number, ready: readonly ReadyPartition[]) => Promise<void>
 }
@@ -37,11 +39,13 @@ const INTERVAL_MS = 100
 export class Reassignments {
   readonly #options: ReassignmentsOptions
   readonly #task: BackgroundTask
+  readonly #verifier: LogVerifier
   #isAdvancing = false
 
   constructor(options: ReassignmentsOptions) {
     this.#options = options
     this.#task = options.tasks.create('reassignments', {}, () => this.#check())
+    this.#verifier = new LogVerifier(options)
   }
 
   /** Number of partitions that this broker leads, and that are moving. */
@@ -65,14 +69,17 @@ export class Reassignments {
 
   close(): void {
     this.#task.stop()
+    this.#verifier.close()
   }
 
   #check(): void {
     const { nodeId, quorum, metadata } = this.#options
+    const logsToVerify = new Set<PartitionLog>()
     const ready = [...metadata.counts.moving].flatMap(([topicId, open]) => {
       const topic = metadata.findTopicById(topicId)!
-      return [...open].flatMap(index => this.#findReady(topic, index) ?? [])
+      return [...open].flatMap(index => this.#findReady(topic, index, logsToVerify) ?? [])
     })
+    this.#verifier.verify(logsToVerify)
     const { controllerId } = quorum
     if (ready.length > 0) {
       if (controllerId === nodeId) void this.#advance(nodeId, ready)
@@ -85,14 +92,17 @@ export class Reassignments {
     this.watch()
   }
 
-  /** Returns a partition if this broker leads it, and its voters may change. */
-  #findReady(topic: TopicImage, index: number): ReadyPartition | undefined {
+  /** Returns a partition if this broker leads it, and its voters may change. Adds to `logsToVerify`. */
+  #findReady(topic: TopicImage, index: number, logsToVerify: Set<PartitionLog>): ReadyPartition | undefined {
     const { partitions, nodeId, clock, quorum } = this.#options
     const image = topic.partitions[index]!
     const replica = partitions.findById(topic.topicId, index)?.replica
-    if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
+    if (!replica?.isServing) return undefined
     const corrupt = [...quorum.patchPeers.damagedIn(replica.identity)]
     if (!replica.log.damagedSegments.isEmpty) corrupt.push(nodeId)
+    const mustVerify = mustVerifyLog(image, nodeId, corrupt.length > 0)
+    if (mustVerify) logsToVerify.add(replica.log)
+    if (replica.voters.version !== image.votersVersion) return undefined
     // Without an intact successor, the leader stays, and reports, so that the controller can rebuild one.
     const mayLead = (id: number) =>
       replica.inSync.includes(id) && !corrupt.includes(id) && quorum.replicas.canServe(replica.identity, id)
@@ -105,7 +115,8 @@ export class Reassignments {
     if (!replica.isReadyForNextVoters) return undefined
     const caughtUp = replica.followers?.caughtUp(clock.mono()) ?? []
     const { topicId, votersVersion } = { ...topic, ...image }
-    return { topicId, partition: index, votersVersion, caughtUp, corrupt }
+    const isUnverified = mustVerify && !this.#verifier.isIntact(replica.log)
+    return { topicId, partition: index, votersVersion, caughtUp, isUnverified }
   }
 
   async #advance(leaderId: number, ready: readonly ReadyPartition[]): Promise<void> {

@@ -7,6 +7,7 @@
 import { nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { Balancer } from '../balance/balancer.ts'
 import type { BalanceSettings } from '../balance/goal.ts'
 import type { NewTopicSpec, Placement } from '../controller/controller.ts'
@@ -31,6 +32,7 @@ export type ChangeMetadata = <T>(
 
 export interface ReplicaAssignmentsOptions
   extends Omit<MetadataVotersOptions, 'replica' | 'quorum' | 'change'> {
+  directories: readonly LogDirectory[]
   partitions: Partitions
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined

@@ -110,7 +110,7 @@ export class ReplicaController {
 
   /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
   advance(leaderId: number, ready: readonly ReadyPartition[], place: Placement): MetadataChange[] {
-    return ready.flatMap(({ topicId, partition: index, votersVersion, caughtUp, corrupt }) => {
+    return ready.flatMap(({ topicId, partition: index, votersVersion, caughtUp, isUnverified }) => {
       const topic = this.#metadata.findTopicById(topicId)
       const image = topic?.partitions[index]
       // The report is repeated until its leader has heard of the next version.
@@ -118,7 +118,7 @@ export class ReplicaController {
       const value = nextReassignmentStep(image, {
         leaderId,
         caughtUp,
-        corrupt,
+        isUnverified,
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
         keepsObservers: this.#everywhere.includes(topic!.name),

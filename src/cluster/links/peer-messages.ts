@@ -170,8 +170,8 @@ export const VotersReady = definePeerMessage('VotersReady', {
     votersVersion: int32,
     /** Ids of the brokers whose replicas have caught up. */
     caughtUp: arrayOf(int32),
-    /** Ids of the brokers that have found corrupt segments in their replicas. */
-    corrupt: arrayOf(int32),
+    /** Whether the leader has yet to verify or repair its log, before a voter may leave. */
+    isUnverified: bool,
   }),
 })
 

@@ -6,13 +6,11 @@
  */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
-import { DamagedPartition, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
+import { DamagedPartition, keepBatches, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
-const UNPACED = { pause: () => undefined, isStopped: () => false }
 const OFFSETS = Array.from({ length: 35 }, (_, offset) => offset)
 /** Compaction leaves a gap at the end of each closed segment. */
 const KEPT = OFFSETS.filter(offset => offset % 10 !== 9)
@@ -39,15 +37,12 @@ const play = (nodeIds: number[], scenario: (cluster: SimulatedCluster) => Promis
 
 async function compact(cluster: SimulatedCluster, nodeId: number): Promise<void> {
   const { log } = cluster.partitionOn(nodeId)
-  const directory = cluster.brokers.get(nodeId)!.context.directories[0]!
-  await directory.checkpoint()
   for (const segment of log.segments.slice(0, -1)) {
-    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
     const offsets = KEPT.filter(offset => offset >= segment.baseOffset && offset < segment.endOffset!)
-    await rewriter.rewrite([segment], { batches: rewriter.batchesAt(offsets), keep: batch => batch })
+    await keepBatches(cluster, { nodeId, segments: [segment] }, offsets)
   }
   log.markCleaned(log.active!.baseOffset)
-  await directory.checkpoint()
+  await cluster.brokers.get(nodeId)!.context.directories[0]!.checkpoint()
   log.dropTail()
 }
 
@@ -81,6 +76,46 @@ test.each([
     await expectWholeOn(cluster, [1])
   }),
 )
+
+test.each([
+  [[1, 2, 3], [1]],
+  [[2, 1], [1]],
+  [
+    [1, 2, 3],
+    [1, 2],
+  ],
+])('corruption that nobody has read costs no record when %j shrink to %j', (nodeIds, wanted) =>
+  play(nodeIds, async cluster => {
+    for (const nodeId of wanted) await new DamagedPartition(cluster, 't').flip(nodeId, 15)
+    await cluster.reassign('t', wanted)
+    await expectWholeOn(cluster, wanted)
+  }),
+)
+
+test.each([
+  ['has restarted', true],
+  ['is down', false],
+])('a reassignment keeps a good copy for a corrupt replica whose broker %s', (_, isBack) =>
+  play([1, 2, 3], async cluster => {
+    await corrupt(cluster, 15)
+    await cluster.brokers.get(1)!.close()
+    if (isBack) await cluster.start(1)
+    await cluster.reassign('t', [1])
+    await cluster.pause(5_000)
+    if (!isBack) await cluster.start(1)
+    await expectWholeOn(cluster, [1])
+  }),
+)
+
+test('the only replica stays until its successor has read back its copy', () =>
+  play([2], async cluster => {
+    await cluster.reassign('t', [1])
+    while ((cluster.findPartition(1)?.log.durableEnd ?? 0) < OFFSETS.length) await cluster.pause(1)
+    await cluster.partitionOn(1).log.writeOut()
+    await new DamagedPartition(cluster, 't').flip(1, 15)
+    cluster.partitionOn(1).log.dropTail()
+    await expectWholeOn(cluster, [1])
+  }))
 
 test('a corrupt replica stays while it has a batch that all others have lost', () =>
   play([1, 2, 3], async cluster => {

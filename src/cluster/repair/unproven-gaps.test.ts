@@ -6,6 +6,7 @@
  */
 import { describe, expect, test, vi } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
+import { keepBatches } from '../../../test/support/fixtures/damaged-partition.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { backUpHost, recoverHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
@@ -16,7 +17,6 @@ import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchBytesOf, batchPositions } from '../../protocol/record-batch.ts'
 import { recoverSwaps } from '../../storage/log/compaction/cleaner-swap.ts'
-import { SegmentRewriter } from '../../storage/log/compaction/segment-rewriter.ts'
 import { findOffsetAtTimestamp } from '../../storage/log/timestamp-search.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
 
@@ -29,7 +29,6 @@ const GUARD_FAULTS = [
   { fault: 'empty', spoil: (disk: Disk, path: string) => replaceFile(disk, path, Buffer.alloc(0)) },
   { fault: 'missing', spoil: (disk: Disk, path: string) => disk.remove(path) },
 ]
-const UNPACED = { pause: () => undefined, isStopped: () => false }
 const HOUR_MS = 3_600_000
 const SETTINGS = { 'cleanup.policy': 'compact', 'remote.storage.enable': false, 'min.compaction.lag.ms': 1e9 }
 
@@ -55,14 +54,10 @@ async function fill(fixture: TierFixture): Promise<void> {
 /** Merges all records of a broker's replica into one closed segment, which keeps only these offsets. */
 async function compact(cluster: SimulatedCluster, nodeId: number, offsets: number[]): Promise<void> {
   const { log } = cluster.partitionOn(nodeId)
-  const directory = cluster.brokers.get(nodeId)!.context.directories[0]!
   await log.rollEarly()
-  await directory.checkpoint()
-  const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
-  const batches = rewriter.batchesAt(offsets)
-  await rewriter.rewrite(log.segments.slice(0, -1), { batches, keep: batch => batch })
+  await keepBatches(cluster, { nodeId, segments: log.segments.slice(0, -1) }, offsets)
   log.markCleaned(log.endOffset)
-  await directory.checkpoint()
+  await cluster.brokers.get(nodeId)!.context.directories[0]!.checkpoint()
 }
 
 /** Returns the values of a broker's replica, or the error of the read. */
@@ -234,22 +229,17 @@ test('no power cut while compaction merges two segments leaves one of them witho
   TierFixture.play(async fixture => {
     await fill(fixture)
     const { log } = fixture.leader('t')
-    const directory = fixture.cluster.brokers.get(1)!.context.directories[0]!
     await log.rollEarly()
-    await directory.checkpoint()
-    const rewriter = new SegmentRewriter(log, directory.environment, UNPACED)
     const second = log.segments[1]!
-    await rewriter.rewrite([second], { keep: () => undefined })
+    await keepBatches(fixture.cluster, { nodeId: 1, segments: [second] }, [4])
+    await fixture.cluster.brokers.get(1)!.context.directories[0]!.checkpoint()
     const { disk } = fixture.cluster.hosts.get(1)!
     const random = new SeededRandom(1)
     const images: Disk[] = []
     disk.beforeChange = () => {
       for (let count = 0; count < 30; count++) images.push(disk.afterCrash({ random, order: 'weak' }))
     }
-    await rewriter.rewrite(log.segments.slice(0, 2), {
-      batches: rewriter.batchesAt([1, 2]),
-      keep: batch => batch,
-    })
+    await keepBatches(fixture.cluster, { nodeId: 1, segments: log.segments.slice(0, 2) }, [1, 2])
     disk.beforeChange = undefined
     for (const image of images) {
       await recoverSwaps(image, log.path)

@@ -8,9 +8,9 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
-import { type LogSegment, SegmentGoneError } from '../log/log-segment.ts'
+import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { isSegmentLive, verifySegment } from '../log/segment-verification.ts'
+import { scrubSegment } from '../log/segment-verification.ts'
 import type { LogDirectory } from './log-directory.ts'
 import { readScrubProgress, type ScrubProgress, writeScrubProgress } from './scrub-progress.ts'
 
@@ -147,18 +147,12 @@ export class Scrubber {
   }
 
   async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: LogSegment): Promise<void> {
-    if (this.#isClosed || !isSegmentLive(log, segment) || log.damagedSegments.has(segment)) return
+    if (this.#isClosed) return
     try {
-      const damage = await verifySegment(
-        log,
-        directory.environment,
-        segment,
-        bytes => this.#throttle(bytes),
-        { upgradesGuard: this.#upgradesGuard },
-      )
-      if (damage) log.damagedSegments.add(segment)
+      const pace = (bytes: number) => this.#throttle(bytes)
+      await scrubSegment(log, directory.environment, segment, pace, { upgradesGuard: this.#upgradesGuard })
     } catch (error) {
-      if (error instanceof SegmentGoneError || this.#isClosed || !log.isUsable) return
+      if (this.#isClosed || !log.isUsable) return
       const fields = { event: 'scrub-failed', segment: segment.path, error: String(error) }
       this.#options.logger.limited('scrub', fields, `could not scrub ${segment.path}: ${String(error)}`)
     }

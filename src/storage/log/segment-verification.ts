@@ -104,6 +104,22 @@ export async function verifySegment(
   return undefined
 }
 
+/** Verifies a segment, and reports any damage to its log. Skips one that has left the log, or is reported. */
+export async function scrubSegment(
+  log: PartitionLog,
+  environment: LogEnvironment,
+  segment: LogSegment,
+  pace: ReadThrottle,
+  options?: VerifyOptions,
+): Promise<void> {
+  if (!isSegmentLive(log, segment) || log.damagedSegments.has(segment)) return
+  try {
+    if (await verifySegment(log, environment, segment, pace, options)) log.damagedSegments.add(segment)
+  } catch (error) {
+    if (!(error instanceof SegmentGoneError)) throw error
+  }
+}
+
 /** Returns whether a segment belongs to a usable log, and has offsets that are not below the log start. */
 export function isSegmentLive(log: PartitionLog, { isDeleted, baseOffset, endOffset }: LogSegment): boolean {
   return log.isUsable && !isDeleted && (endOffset ?? log.endOffset) > Math.max(baseOffset, log.startOffset)
