@@ -18,7 +18,12 @@ import type { Journal } from '../journal/journal.ts'
 import { formatOffsetCheckpoint } from '../log/checkpoint-file.ts'
 import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { beginningAt, inlineSnapshotOf, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import {
+  beginningAt,
+  guardedOf,
+  inlineSnapshotOf,
+  type ReplicaCheckpoint,
+} from '../log/replica-checkpoint.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import type { ReplicaCatalogue } from './replica-catalogue.ts'
@@ -83,7 +88,14 @@ type LogFiles = Required<
 > &
   Pick<
     ReplicaCheckpoint,
-    'maxTimestamp' | 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot' | 'earlierBatches'
+    | 'maxTimestamp'
+    | 'known'
+    | 'isUnread'
+    | 'restart'
+    | 'aborted'
+    | 'guarded'
+    | 'inlineSnapshot'
+    | 'earlierBatches'
   >
 
 /** A producer snapshot that the next checkpoint does not need. */
@@ -421,7 +433,16 @@ export class CheckpointWriter {
     const aborted = summaries.length > 0 ? summaries : undefined
     const { hasFolder } = log
     const files = { ...place, maxTimestamp, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
-    return { ...files, inlineSnapshot, earlierBatches, aborted, isUnread: undefined, restart: undefined }
+    const guarded = guardedOf({ cleanedTo, segments: log.segments })
+    return {
+      ...files,
+      inlineSnapshot,
+      earlierBatches,
+      aborted,
+      guarded,
+      isUnread: undefined,
+      restart: undefined,
+    }
   }
 
   /** Before the last checkpoint, the files may stay behind by as much as a start can quickly read. */

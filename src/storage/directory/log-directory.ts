@@ -30,6 +30,7 @@ import { PartitionLog } from '../log/partition-log.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
 import { recoverLog } from '../log/recovery/recovery.ts'
 import {
+  guardedOf,
   newReplica,
   type OffsetAndEpoch,
   type ReplicaCheckpoint,
@@ -397,7 +398,11 @@ export class LogDirectory {
     // recovered can then be freed.
     const isUnread = state.hasFolder && !isCatalogued
     const isChanged =
-      isUnread || replica.restart || state.endOffset !== replica.endOffset || state.aborted.isDirty
+      isUnread ||
+      replica.restart ||
+      state.endOffset !== replica.endOffset ||
+      state.aborted.isDirty ||
+      guardedOf(state)?.length !== replica.guarded?.length
     if (state.hasFolder && (!this.#isClean || isChanged)) log.markDirty()
     if (damage) takeOffline(log, damage, this.#options.logger)
     log.onSealable = () => this.#background.add(this.#checkpoints.seal(log))

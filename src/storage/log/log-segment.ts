@@ -91,6 +91,8 @@ export class LogSegment {
   sealing: Promise<void> | undefined
   /** First offset after the segment. Undefined while the segment is active. */
   endOffset: number | undefined
+  /** True if the segment is known to have a guard. A missing file then counts as a damaged one. */
+  isGuarded = false
   #offsets: OffsetIndex | undefined
   #times: TimeIndex | undefined
   #loading: Promise<void> | undefined
@@ -381,12 +383,14 @@ export class LogSegment {
    */
   async writeGuard(): Promise<void> {
     await writeGuard(this.#environment, this)
+    this.isGuarded = true
     this.#guard = undefined
   }
 
   /** Creates a guard that counts as damaged: it allows gaps between the batches, but confirms no end. */
   async writeEmptyGuard(): Promise<void> {
     await replaceFile(this.#environment.disk, this.file('.guard'), Buffer.alloc(0))
+    this.isGuarded = true
     this.#guard = undefined
   }
 

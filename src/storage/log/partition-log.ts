@@ -734,6 +734,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
       this.#writer.tail.dropBelow(old.at(-1)!.endOffset!)
       this.#segments.splice(this.#segments.indexOf(old[0]!), old.length, ...next)
       this.replacements++
+      this.#isDirty = true // the checkpoint lists the guards
     })
   }
 

@@ -119,6 +119,11 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
    * Undefined if the log was never compacted.
    */
   cleanedTo?: number
+  /**
+   * Base offsets of the segments from `cleanedTo` on that have a guard, such as those that a blob log has
+   * rewritten. Without the list, their gaps would look like corruption if a guard is lost.
+   */
+  guarded?: readonly number[] | undefined
   /** Set only in the checkpoint file, if the removal of the replica had begun but not ended. */
   isRemoved?: boolean
   /**
@@ -162,10 +167,20 @@ export function beginningAt(offset: number) {
     inlineSnapshot: undefined,
     earlierBatches: undefined,
     cleanedTo: 0,
+    guarded: undefined,
     aborted: undefined,
     known: undefined,
     isUnread: undefined,
   }
+}
+
+/** Returns the field `guarded` of a log's checkpoint. */
+export function guardedOf(log: {
+  cleanedTo: number
+  segments: readonly { baseOffset: number; isGuarded: boolean }[]
+}): number[] | undefined {
+  const guarded = log.segments.filter(one => one.isGuarded && one.baseOffset >= log.cleanedTo)
+  return guarded.length > 0 ? guarded.map(({ baseOffset }) => baseOffset) : undefined
 }
 
 /** Returns the checkpoint of a replica that has stored nothing yet. */

@@ -11,6 +11,8 @@ interface GuardedSegment {
   readonly baseOffset: number
   readonly endOffset: number | undefined
   readonly sizeBytes: number
+  readonly isGuarded: boolean
+  readonly isDeleted: boolean
   file(suffix: '.guard'): string
   read(position: number, length: number): Promise<Buffer>
 }
@@ -28,9 +30,10 @@ export async function loadGuard(
 ): Promise<SegmentGuard | undefined> {
   const path = segment.file('.guard')
   const bytes = await readIfExists(disk, path)
-  if (!bytes) return undefined
+  if (!bytes && (!segment.isGuarded || segment.isDeleted)) return undefined
   let guard: SegmentGuard
   try {
+    if (!bytes) throw new CorruptionError(path, 0, 'it is missing')
     guard = SegmentGuard.parse(bytes, path)
     if (guard.baseOffset !== segment.baseOffset)
       throw new CorruptionError(path, 0, `it belongs to segment ${guard.baseOffset}`)

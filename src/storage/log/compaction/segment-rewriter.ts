@@ -229,6 +229,7 @@ export class SegmentRewriter {
   ): Promise<void> {
     const { disk, handles } = this.#environment
     const { path } = this.#log
+    for (const segment of next) segment.isGuarded = true
     await this.#log.replaceSegments(group, next, async () => {
       await finishSwap(disk, path, next.at(-1)!.baseOffset, endOffset)
       // A `.log` file that outlived its guard in a power cut would seem to have lost batches.

@@ -302,10 +302,7 @@ class Recovery {
         )
       }
     }
-    await restoreGuards(this.#environment, this.#segments, names, {
-      cleanedTo: checkpoint.cleanedTo ?? 0,
-      isAlone: this.#input.isAlone,
-    })
+    await restoreGuards(this.#environment, this.#segments, names, this.#input)
   }
 
   /**

@@ -171,11 +171,13 @@ export async function restoreGuards(
   environment: LogEnvironment,
   segments: readonly LogSegment[],
   names: readonly string[],
-  { cleanedTo, isAlone }: { cleanedTo: number; isAlone: boolean },
+  { checkpoint, isAlone }: { checkpoint: ReplicaCheckpoint; isAlone: boolean },
 ): Promise<void> {
+  const [files, guarded] = [new Set(names), new Set(checkpoint.guarded)]
   for (const segment of segments.slice(0, -1)) {
-    const name = segmentName(segment.baseOffset, '.guard')
-    if (segment.baseOffset >= cleanedTo || names.includes(name)) continue
+    segment.isGuarded = files.has(segmentName(segment.baseOffset, '.guard'))
+    const needsGuard = segment.baseOffset < (checkpoint.cleanedTo ?? 0) || guarded.has(segment.baseOffset)
+    if (segment.isGuarded || !needsGuard) continue
     let batchesEnd = segment.baseOffset
     for await (const { buffer, at, position } of segment.batches()) {
       const damage = findCorruption(buffer, at, buffer.length)
