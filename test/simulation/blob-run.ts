@@ -24,6 +24,8 @@ export const EXPORT_SETTINGS = {
 }
 /** After this time, a file system has stored no answer any more. */
 const ANSWERS_MS = 6 * 60_000
+/** Half the silence after which a node counts as lost. */
+const SHORT_SKIP_MS = 500
 
 /** The clients of an export work for longer than the faults and a lease last. */
 const KINDS = {
@@ -120,6 +122,12 @@ export class BlobRun implements Workload {
       simulation.schedule.skip(ANSWERS_MS)
       await pause(clock, random.below(10_000))
     }
+    // A long skip may begin a new term, in which the answers start to age again. Short ones keep the leader.
+    for (let round = 0; round < 2 && (await this.#watch.findRecord('r')); round++)
+      for (let ms = 0; ms < ANSWERS_MS; ms += SHORT_SKIP_MS) {
+        simulation.schedule.skip(SHORT_SKIP_MS)
+        await pause(clock, SHORT_SKIP_MS / 10)
+      }
     await this.#watch.requireEmpty('^hiu')
   }
 }
