@@ -434,6 +434,33 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
       expect((await next).value?.records).toHaveLength(1)
     }))
 
+  test.each([
+    [40_000, 'goes on'],
+    [140_000, 'gives up'],
+  ])('if all are silent for %i ms, a fetcher with a timeout of a minute %s', (ms, outcome) =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [cluster.nodes])
+      const world = new SimulatedHost(cluster.simulation, 'reader').boot()
+      const client = new KafkaClient({
+        bootstrap: [{ host: 'broker-1', port: 9092 }],
+        world,
+        timeoutMs: 60_000,
+      })
+      const batches = new PartitionFetcher(client, [{ topic: 't', partition: 0, offset: 0 }]).batches()
+      const next = batches.next().then(
+        () => 'goes on',
+        () => 'gives up',
+      )
+      await cluster.pause(1_000)
+      for (const nodeId of cluster.nodes) cluster.simulation.network.cut('reader', `broker-${nodeId}`)
+      await cluster.pause(ms)
+      cluster.simulation.network.heal()
+      await cluster.pause(5_000)
+      await cluster.produce('t', ['a'])
+      expect(await next).toBe(outcome)
+    }),
+  )
+
   test.each([4_000, 30_000])(
     'a fetcher goes on although the other brokers hold its fetches for %i ms',
     maxWaitMs =>

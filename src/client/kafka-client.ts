@@ -285,10 +285,11 @@ export class KafkaClient {
 
   /**
    * Returns the pauses for a retry loop of the caller. After the client's timeout there are no more pauses.
+   * `waitedMs` is the part of the timeout that the first attempt has already used.
    */
-  pauses(): Backoff {
+  pauses(waitedMs = 0): Backoff {
     const isClusterUp = async () => this.#members.length > 1 && this.#preferAnotherBroker(this.view.clusterId)
-    return new Backoff(this.clock, this.timeoutMs, isClusterUp)
+    return new Backoff(this.clock, this.timeoutMs, isClusterUp, waitedMs)
   }
 
   /**

@@ -9,6 +9,7 @@
  */
 
 import { isError } from '../base/built-ins.ts'
+import { waitAtMost } from '../base/clock.ts'
 import { addToList, ensureEntry } from '../base/collections/maps.ts'
 import type { DecompressionBudget } from '../protocol/decompressor.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
@@ -357,13 +358,19 @@ export class PartitionFetcher {
       for (const one of this.#progress.values()) one.replica = -1
     }
     for (const one of asked) one.replica = -1
-    if (!(error instanceof ConnectionError)) await this.#updateLeaders()
-    else await this.#updateLeaders().catch(() => {})
+    if (!(error instanceof ConnectionError)) return this.#updateLeaders()
+    const updating = this.#updateLeaders().catch(() => {})
+    if (!isSilence(error)) return updating
+    // If all brokers are silent, each of them would take a whole timeout.
+    const { clock, timeoutMs } = this.#client
+    await waitAtMost(clock, timeoutMs + (this.#options.maxWaitMs ?? MAX_WAIT_MS), updating, 'client-leaders')
   }
 
   /** After a silence, asking the other brokers may take `maxWaitMs`. `stop` ends that wait. */
   #waitForRetry(error: Error, source: number): Promise<boolean> {
-    const mayRetry = this.#pausesAfter(error, source).after(error, isRetriable)
+    // A fetch expires sooner than a patient client, and can always be repeated.
+    const mayPass = (one: unknown) => isRetriable(one) || isSilence(one)
+    const mayRetry = this.#pausesAfter(error, source).after(error, mayPass)
     if (!isSilence(error)) return mayRetry
     const stopped = new Promise<boolean>(resolve => {
       this.#onStop = () => resolve(false)
@@ -372,7 +379,8 @@ export class PartitionFetcher {
   }
 
   #pausesAfter(error: Error, source: number): Backoff {
-    if (isSilence(error)) return ensureEntry(this.#silences, source, () => this.#client.pauses())
+    if (isSilence(error))
+      return ensureEntry(this.#silences, source, () => this.#client.pauses(error.waitedMs))
     this.#pauses ??= this.#client.pauses()
     return this.#pauses
   }

@@ -63,11 +63,11 @@ export class Backoff {
   #retries = 0
 
   /** `isClusterUp` returns whether a broker that has gone silent can have a successor. */
-  constructor(clock: Clock, timeoutMs: number, isClusterUp = async () => false) {
+  constructor(clock: Clock, timeoutMs: number, isClusterUp = async () => false, waitedMs = 0) {
     this.#clock = clock
     this.#timeoutMs = timeoutMs
     this.#isClusterUp = isClusterUp
-    this.#deadline = clock.mono() + timeoutMs
+    this.#deadline = clock.mono() - waitedMs + timeoutMs
   }
 
   /**
