@@ -46,7 +46,7 @@ export class LogVerifier {
 
   /** Returns whether all batches of a log were read, and any corruption in them is repaired. */
   isIntact(log: PartitionLog): boolean {
-    return this.#unread.get(log)?.length === 0 && log.damagedSegments.isEmpty
+    return this.#unread.get(log)?.length === 0 && log.isUsable && log.damagedSegments.isEmpty
   }
 
   close(): void {
