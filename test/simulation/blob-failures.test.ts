@@ -340,6 +340,7 @@ test.each([1, 3])(
 test.each([
   [1, 'stopped'],
   [1, 'running'],
+  [1, 'killed'],
   [3, 'stopped'],
 ])('objects survive the loss of all guards on %i %s brokers', (brokers, state) =>
   Scene.play(brokers, async fixture => {
@@ -353,14 +354,14 @@ test.each([
     const { path } = fixture.partition(1).log
     const stop = () => Promise.all(cluster.nodes.map(nodeId => fixture.broker(nodeId).close()))
     const start = () => Promise.all(cluster.nodes.map(nodeId => fixture.restartWithoutIndex(nodeId)))
-    await stop()
+    if (state !== 'killed') await stop()
     if (state === 'running') await start()
     for (const { disk } of cluster.hosts.values()) {
       const guards = (await disk.list(path)).filter(name => name.endsWith('.guard'))
       expect(guards).not.toEqual([])
       for (const name of guards) await disk.remove(`${path}/${name}`)
     }
-    if (state === 'stopped') await start()
+    if (state !== 'running') await start()
     await cluster.pause(40_000)
     for (const key of keys) expect(await fixture.get(await fixture.bucket(1), key)).toBe(300_000)
     for (const nodeId of cluster.nodes)

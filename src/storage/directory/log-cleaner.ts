@@ -117,6 +117,8 @@ export class LogCleaner {
   readonly #failedOn = new WeakSet<LogSegment>()
   readonly #rolledAt = new WeakMap<PartitionLog, number>()
   readonly #firstTimestamps = new WeakMap<LogSegment, number>()
+  /** The directories in which a log was cleaned since the task last began. */
+  #cleanedIn = new Set<LogDirectory>()
   #task: BackgroundTask | undefined
   /** A plan holds only until another round merges the segments. */
   readonly #rounds = new Semaphore(1)
@@ -135,7 +137,12 @@ export class LogCleaner {
 
   start(tasks: BackgroundTasks): void {
     this.#task = tasks.start('log-cleaner', { everyMs: () => Math.max(1, this.backoffMs) }, async () => {
+      const earlier = this.#cleanedIn
+      this.#cleanedIn = new Set()
       while (await this.run());
+      // Only a checkpoint records the new guards, and an idle directory would write none.
+      for (const directory of earlier.difference(this.#cleanedIn))
+        if (!this.#isClosed && !directory.isOffline) await directory.checkpoint().catch(() => {})
     })
   }
 
@@ -357,6 +364,7 @@ export class LogCleaner {
     await directory.checkpoint().catch(error => {
       throw new NoCheckpointError(error)
     })
+    this.#cleanedIn.add(directory)
     const cleaned = await collect(directory.environment, {
       floor: floorOf(log),
       pause: bytes => this.#pause(bytes),
