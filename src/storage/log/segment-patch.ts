@@ -115,15 +115,17 @@ class SegmentPatch {
     const segment = this.#segment
     const copy = await disk.open(this.#copyPath, { mode: 'replace' })
     let result: PatchResult
+    let isBetter: boolean
     try {
       await this.#fill(copy)
       result = await this.#patch(copy)
-      if (result.batches > 0) await copy.sync()
+      // Without damage in the copy, the first read had failed by chance, or the open file was deleted.
+      isBetter = result.batches > 0 || (!result.left && !(await disk.exists(segment.path)))
+      if (isBetter) await copy.sync()
     } finally {
       await copy.close()
     }
-    // Without damage in the copy, the first read had failed by chance.
-    if (result.batches === 0) return result
+    if (!isBetter) return result
     this.#requirePresent()
     await this.#log.whileReplacing(async () => {
       await handles.replace(segment.path, this.#copyPath)

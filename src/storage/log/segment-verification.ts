@@ -69,6 +69,8 @@ export async function verifySegment(
   const to = landedEndOf(log, segment)
   const isSealed = segment !== log.active && !log.unsealed.some(one => one.segment === segment)
   await log.writeOut()
+  // An open file stays readable after it was deleted, but only until the next start.
+  const isMissing = to.position > 0 && !(await environment.disk.exists(segment.path))
   const indexes = isSealed ? await IndexCheck.open(environment.disk, segment) : undefined
   let batchesEnd = segment.baseOffset
   const damage = await findFirstDamage(log, segment, {
@@ -86,6 +88,7 @@ export async function verifySegment(
   const gap =
     damage || acceptsGap ? undefined : await log.damagedSegments.findUnprovenGap(segment, batchesEnd)
   if (segment.isDeleted || log.isClosed) throw new SegmentGoneError(segment.path)
+  if (isMissing) return { position: 0, offset: segment.baseOffset, reason: 'the file is missing' }
   if (gap) return { position: gap.position, offset: batchesEnd, reason: gap.reason, isUnprovenGap: true }
   if (damage || log.isPinned) return damage
   if (!indexes) {
