@@ -73,6 +73,7 @@ test('the list has every method', () => {
       "metadata.readIndex",
       "metadata.replayedEnd",
       "registry.write",
+      "repair.damagedRanges",
       "repair.describeCopy",
       "repair.fetchPatch",
       "repair.gapEvidence",

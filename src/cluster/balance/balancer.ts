@@ -22,7 +22,7 @@ import { EventRing } from '../../base/collections/event-ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
 import { reservedNameOf } from '../controller/placement.ts'
-import { reassign, replicaChangesOf } from '../controller/reassignment.ts'
+import { reassign, replaceLostIfAny, replicaChangesOf } from '../controller/reassignment.ts'
 import { losesObjectStore } from '../membership/cluster-object-store.ts'
 import {
   drainedOf,
@@ -244,7 +244,12 @@ export class Balancer {
     return Array.from(this.#findRetreats(seen), ([{ name, topicId, partitions }, index, to]) => {
       const image = partitions[index]!
       this.#record({ topic: name, partition: index, from: image.wanted, to, reason: 'retreat' }, seen)
-      return { type: 'partition', topicId, index, value: reassign(image, to, directoryOn) }
+      const value = replaceLostIfAny(
+        this.#options.metadata,
+        { topicId, index },
+        reassign(image, to, directoryOn),
+      )
+      return { type: 'partition', topicId, index, value }
     })
   }
 

@@ -4,7 +4,13 @@ import { SeededRandom } from '../../base/random.ts'
 import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata-image.ts'
 import { newPartition, type PartitionImage, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { replicaIdOf } from '../replica/replica-id.ts'
-import { mustTransferLeadership, nextReassignmentStep, reassign, replaceLost } from './reassignment.ts'
+import {
+  mustTransferLeadership,
+  nextReassignmentStep,
+  type ReassignmentProgress,
+  reassign,
+  replaceLost,
+} from './reassignment.ts'
 
 const BROKERS = [1, 2, 3, 4, 5]
 const RUNS = 100
@@ -93,4 +99,22 @@ test('damaged replicas are replaced one after another, and only while the others
   const refilled = step(withoutTwo, 3, [1, 2, 3])!
   expect(step(refilled, 1, [1, 2, 3])).toBeNull() // the leader has to hand over first
   expect(namesOf(step(refilled, 3, [1, 2, 3])!)).toEqual(['3.0', '2.2'])
+})
+
+test('until the log is verified, only a voter whose broker is down may leave', () => {
+  const { on: directoryOn } = new Directories()
+  const first = newPartition([1, 2, 3].map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId) })))
+  const step = (facts: Partial<ReassignmentProgress>) =>
+    nextReassignmentStep(reassign(first, [1], directoryOn), {
+      leaderId: 1,
+      caughtUp: [1, 2],
+      isUnverified: true,
+      isLost: () => false,
+      directoryOn,
+      ...facts,
+    })
+  expect(step({})).toBeNull()
+  expect(step({ isDamaged: ({ nodeId }) => nodeId === 3 })).toBeNull()
+  expect(namesOf(step({ isDown: nodeId => nodeId === 3 })!)).toEqual(['1.0', '2.0'])
+  expect(namesOf(step({ isUnverified: false })!)).toEqual(['1.0', '2.0'])
 })

@@ -17,13 +17,13 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
- * - An in-sync voter stays until the leader knows that another copy is intact. One that is away may leave, or
- *   a dead broker could never be removed.
+ * - An unwanted voter stays until the leader knows that another copy is intact, even if it is late or
+ *   damaged. Only one whose broker is down may leave before, or a dead broker could never be removed.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
  */
-import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
+import { isReassigning, type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
 import {
   NO_IDS,
   NO_REPLICAS,
@@ -41,6 +41,8 @@ export interface ReassignmentProgress {
   readonly caughtUp: readonly number[]
   /** Whether a voter that has to leave may have the only intact copy of some batch. */
   readonly isUnverified?: boolean
+  /** Returns whether a broker is down. Only asked if `isUnverified`. */
+  readonly isDown?: (nodeId: number) => boolean
   /**
    * Returns whether a replica no longer takes part, because its disk is lost or it has forgotten something.
    */
@@ -84,6 +86,20 @@ export function replaceLost(image: PartitionImage): PartitionImage {
 }
 
 /**
+ * Works like `replaceLost` if any voter is lost or damaged, and another one can refill it. A move that is
+ * cancelled needs this too: no broker reports its replica a second time.
+ */
+export function replaceLostIfAny(
+  metadata: Pick<MetadataImage, 'isLost' | 'isDamaged'>,
+  { topicId, index }: { topicId: string; index: number },
+  image: PartitionImage,
+): PartitionImage {
+  const isHurt = (one: ReplicaImage) =>
+    metadata.isLost(one, topicId, index) || metadata.isDamaged(one, topicId, index)
+  return image.voters.length > 1 && image.voters.some(isHurt) ? replaceLost(image) : image
+}
+
+/**
  * Returns the partition after the next step. Returns null if there is none at the moment, because learners
  * have to catch up, the log has to be verified, or only the leader has to leave, which hands over first.
  */
@@ -105,13 +121,13 @@ export function nextReassignmentStep(
   }
   if (learners.length > 0) return null
   const damaged = voters.filter(one => progress.isDamaged?.(one))
-  const spare = damaged.find(one => isSpare(image, one, progress))
-  if (spare) return addLearners(withoutVoter(image, spare, []), progress.directoryOn)
   const isUnwanted = isUnwantedIn(image)
-  const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId)
+  const mayGo = ({ nodeId }: ReplicaImage) => !progress.isUnverified || progress.isDown?.(nodeId)
+  const spare = damaged.find(one => isSpare(image, one, progress) && (!isUnwanted(one) || mayGo(one)))
+  if (spare) return addLearners(withoutVoter(image, spare, []), progress.directoryOn)
+  const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId && mayGo(one))
   // A replica that is late or away leaves first. Otherwise, the rest might lack a majority.
-  const late = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId))
-  const old = late ?? (progress.isUnverified ? undefined : superfluous[0])
+  const old = superfluous.find(({ nodeId }) => !progress.caughtUp.includes(nodeId)) ?? superfluous[0]
   if (old && progress.keepsObservers)
     return { ...withoutVoter(image, old, leaving), observers: [...image.observers, old] }
   if (old) return withoutVoter(image, old, [...leaving, old])

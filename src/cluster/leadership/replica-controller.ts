@@ -7,7 +7,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
 import { placerOf, requireKnownNodes } from '../controller/placement.ts'
-import { abandonLost, nextReassignmentStep, reassign, replaceLost } from '../controller/reassignment.ts'
+import { abandonLost, nextReassignmentStep, reassign, replaceLostIfAny } from '../controller/reassignment.ts'
 import { losesObjectStore } from '../membership/cluster-object-store.ts'
 import {
   drainedOf,
@@ -104,8 +104,9 @@ export class ReplicaController {
       wanted.length < leastFactor && (wanted.length < goal.length || image.placedBy === PlacedBy.PERSON)
     const placed = { ...image, placedBy: placerOf(isByPerson || isLowered) }
     if (isPresent && placed.placedBy === image.placedBy) return []
-    const value = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))
-    return [{ type: 'partition', topicId: topic.topicId, index: partitionIndex, value }]
+    const moved = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))
+    const address = { topicId: topic.topicId, index: partitionIndex }
+    return [{ type: 'partition', ...address, value: replaceLostIfAny(this.#metadata, address, moved) }]
   }
 
   /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
@@ -119,6 +120,7 @@ export class ReplicaController {
         leaderId,
         caughtUp,
         isUnverified,
+        isDown: nodeId => !place.brokers.some(one => one.nodeId === nodeId && one.isAlive),
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
         keepsObservers: this.#everywhere.includes(topic!.name),
@@ -136,11 +138,8 @@ export class ReplicaController {
     const topics = topicIds.flatMap(topicId => this.#metadata.findTopicById(topicId) ?? [])
     return topics.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((image, index) => {
-        const isDue = !isReassigning(image) && image.voters.length > 1
-        const isHurt = (one: ReplicaImage) =>
-          this.#metadata.isLost(one, topicId, index) || this.#metadata.isDamaged(one, topicId, index)
-        if (!isDue || !image.voters.some(isHurt)) return []
-        return { type: 'partition' as const, topicId, index, value: replaceLost(image) }
+        const value = replaceLostIfAny(this.#metadata, { topicId, index }, image)
+        return value === image ? [] : { type: 'partition' as const, topicId, index, value }
       }),
     )
   }

@@ -117,12 +117,42 @@ test('the only replica stays until its successor has read back its copy', () =>
     await expectWholeOn(cluster, [1])
   }))
 
-test('a corrupt replica stays while it has a batch that all others have lost', () =>
+test.each([
+  [5, 5, 25],
+  [5, 25, 25],
+  [25, 5, 5],
+])('a corrupt replica stays while it has a batch that all others have lost (%i, %i, %i)', (...offsets) =>
   play([1, 2, 3], async cluster => {
-    await corrupt(cluster, 5, 5, 25)
+    await corrupt(cluster, ...offsets)
     await cluster.reassign('t', [1, 2])
     await expectWholeOn(cluster, [1, 2])
+  }),
+)
+
+test('if all replicas are corrupt, a reassignment to one waits, and they are rebuilt once it is cancelled', () =>
+  play([1, 2, 3], async cluster => {
+    await cluster.reassign('t', [1])
+    await corrupt(cluster, 25, 5, 5)
+    await cluster.pause(20_000)
+    expect(imageOf(cluster).voters).toHaveLength(3)
+    await cluster.reassign('t', null)
+    await expectWholeOn(cluster, [1, 2, 3])
   }))
+
+test.each([
+  ['a compacted', 10],
+  ['the active', 30],
+])('a reassignment notices that the open file of %s segment was deleted', (_, baseOffset) =>
+  play([1, 2, 3], async cluster => {
+    await entriesOf(cluster.partitionOn(1))
+    await cluster.hosts.get(1)!.disk.remove(cluster.partitionOn(1).log.findSegment(baseOffset)!.path)
+    await cluster.reassign('t', [1])
+    await expectWholeOn(cluster, [1])
+    await cluster.brokers.get(1)!.close()
+    await cluster.start(1)
+    await expectWholeOn(cluster, [1])
+  }),
+)
 
 test('a leader that must leave lets its successors be rebuilt, if one is corrupt and the other lost', () =>
   play([2, 1], async cluster => {

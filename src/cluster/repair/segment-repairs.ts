@@ -10,6 +10,7 @@
  * Invariants:
  * - A damaged replica keeps its vote, and may lead. It knows which records it has confirmed, and so it never
  *   votes for a replica that lacks them.
+ * - A replica is not replaced while it has a segment that is known to be damaged on all others.
  * - If nobody has a good copy, nothing is removed. The attempts go on, at longer intervals.
  */
 import { backoffMs } from '../../base/backoff.ts'
@@ -29,6 +30,7 @@ import {
 } from '../../storage/log/segment-verification.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import type { Quorum } from '../membership/quorum.ts'
+import { damagedRangesOf, type SegmentRange } from '../replica/patch-peers.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 
@@ -213,7 +215,7 @@ export class SegmentRepairs {
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
     // Until then, a peer may turn up with the batch, or retention may remove it.
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
-    if (obstacle === 'no fit' && isLastResort) {
+    if (obstacle === 'no fit' && isLastResort && !(await this.#hasOnlyGoodCopy(replica))) {
       this.#options.replace(replica)
       this.#transferLeadership(repair) // a leader cannot leave the voters
     }
@@ -238,6 +240,19 @@ export class SegmentRepairs {
     // Two damaged replicas can fill a third one between them, but a single one cannot.
     if (others.length === 1 && patchPeers.damagedIn(identity).includes(others[0]!)) return false
     return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
+  }
+
+  /** Returns whether all other replicas that run are damaged at an offset at which this one is not. */
+  async #hasOnlyGoodCopy({ id: own, identity, voters, log }: Replica): Promise<boolean> {
+    const { replicas, patchPeers } = this.#options.quorum!
+    const others = voters.members.filter(id => id !== own && replicas.isAlive(nodeOf(id))).map(nodeOf)
+    if (!others.every(nodeId => patchPeers.damagedIn(identity).includes(nodeId))) return false
+    const theirs = await Promise.all(others.map(nodeId => patchPeers.damagedRanges(nodeId, identity)))
+    const ours = damagedRangesOf(log)
+    const covers = (ranges: SegmentRange[], at: number) => ranges.some(([from, to]) => from <= at && at < to)
+    // A stretch of such offsets begins where a range of theirs begins, or where one of ours ends.
+    const starts = [...theirs.flat().map(([from]) => from), ...ours.map(([, to]) => to)]
+    return starts.some(at => !covers(ours, at) && theirs.every(ranges => covers(ranges, at)))
   }
 
   #report({ log, segment }: Repair, { position, offset, reason, isApproximate }: SegmentDamage): void {

@@ -38,6 +38,24 @@ const gapEvidenceMethod = peerMethod<PatchRequest & { readonly endOffset: number
   { idempotency: 'read-only' },
 )
 
+/** The offsets of a segment: its first, and the one after its last. */
+export type SegmentRange = readonly [number, number]
+
+const damagedRangesMethod = peerMethod<ReturnType<typeof groupFields>, SegmentRange[]>(
+  'repair.damagedRanges',
+  {
+    idempotency: 'read-only',
+  },
+)
+
+/** Returns the offsets of the segments in which a log has found damage. */
+export function damagedRangesOf(log: PartitionLog): SegmentRange[] {
+  return Array.from(log.damagedSegments, ({ baseOffset, endOffset }) => [
+    baseOffset,
+    endOffset ?? log.endOffset,
+  ])
+}
+
 export interface PatchPeersOptions {
   nodeId: number
   links: Pick<ReplicaLinks, 'alive' | 'send'>
@@ -67,12 +85,16 @@ export class PatchPeers {
 
   constructor(options: PatchPeersOptions) {
     this.#options = options
-    options.peers.handle(fetchPatchMethod, request => this.#serve(request))
-    options.peers.handle(gapEvidenceMethod, ({ offset, endOffset, ...group }) => {
+    const requireLog = (group: ReturnType<typeof groupFields>) => {
       const log = options.find(groupKey(namedGroup(group)))?.log
       if (!log?.isUsable) throw new KafkaError('NOT_LEADER_OR_FOLLOWER')
-      return findGapEvidence(log, offset, endOffset)
-    })
+      return log
+    }
+    options.peers.handle(fetchPatchMethod, request => this.#serve(request))
+    options.peers.handle(gapEvidenceMethod, ({ offset, endOffset, ...group }) =>
+      findGapEvidence(requireLog(group), offset, endOffset),
+    )
+    options.peers.handle(damagedRangesMethod, group => damagedRangesOf(requireLog(group)))
   }
 
   /** Whether any other broker has damaged segments. */
@@ -143,6 +165,11 @@ export class PatchPeers {
     return Promise.all(
       others.map(other => this.#ask(other, gapEvidenceMethod, request).catch(() => undefined)),
     )
+  }
+
+  /** Asks another broker where its replica is damaged. */
+  damagedRanges(nodeId: number, group: LogIdentity): Promise<SegmentRange[]> {
+    return this.#ask(nodeId, damagedRangesMethod, groupFields(group, -1))
   }
 
   async #ask<Input, Output>(
