@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test/support/fixtures/one-log.ts'
 import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
 import { pause } from '../../base/clock.ts'
@@ -72,6 +72,24 @@ test('the scrubber waits for its interval, keeps to its speed, and finds damage 
     expect(damagedIn(one)).toEqual([0, 15])
     expect(one.scrubber.bytes).toBe(one.log.sizeBytes)
   }))
+
+test.each(['was deleted', 'has an unreadable inode'])('the scrubber reports an open segment that %s', fault =>
+  play(async ({ open, wait }) => {
+    const one = await open()
+    await fill(one)
+    const segment = one.log.segments[1]!
+    await segment.read(0, 1)
+    const exists = one.disk.exists.bind(one.disk)
+    const error = Object.assign(new Error('i/o error'), { code: 'EIO' })
+    if (fault === 'was deleted') await one.disk.remove(segment.path)
+    else
+      vi.spyOn(one.disk, 'exists').mockImplementation(path =>
+        path === segment.path ? Promise.reject(error) : exists(path),
+      )
+    await wait(HOUR_MS + 400_000)
+    expect(damagedIn(one)).toEqual([3])
+  }),
+)
 
 test('a pass ends although the power fails again and again', () =>
   play(async ({ open, wait }) => {

@@ -24,6 +24,7 @@ import type { PartitionLog } from './partition-log.ts'
 import {
   type BatchBoundary,
   findFirstDamage,
+  isFileLost,
   landedEndOf,
   type ReadThrottle,
   type SegmentDamage,
@@ -120,7 +121,7 @@ class SegmentPatch {
       await this.#fill(copy)
       result = await this.#patch(copy)
       // Without damage in the copy, the first read had failed by chance, or the open file was deleted.
-      isBetter = result.batches > 0 || (!result.left && !(await disk.exists(segment.path)))
+      isBetter = result.batches > 0 || (!result.left && (await isFileLost(disk, segment)))
       if (isBetter) await copy.sync()
     } finally {
       await copy.close()

@@ -69,8 +69,7 @@ export async function verifySegment(
   const to = landedEndOf(log, segment)
   const isSealed = segment !== log.active && !log.unsealed.some(one => one.segment === segment)
   await log.writeOut()
-  // An open file stays readable after it was deleted, but only until the next start.
-  const isMissing = to.position > 0 && !(await environment.disk.exists(segment.path))
+  const isMissing = to.position > 0 && (await isFileLost(environment.disk, segment))
   const indexes = isSealed ? await IndexCheck.open(environment.disk, segment) : undefined
   let batchesEnd = segment.baseOffset
   const damage = await findFirstDamage(log, segment, {
@@ -105,6 +104,16 @@ export async function verifySegment(
     if (needsGuard && acceptsGap !== 'compacted') warnOfUnprovenGap(environment, segment, batchesEnd)
   })
   return undefined
+}
+
+/** Returns whether the next start would miss a segment. An open file is readable even if it was deleted. */
+export async function isFileLost(disk: Disk, { path }: LogSegment): Promise<boolean> {
+  try {
+    return !(await disk.exists(path))
+  } catch (error) {
+    if (isStorageDamage(error)) return true
+    throw error
+  }
 }
 
 /** Verifies a segment, and reports any damage to its log. Skips one that has left the log, or is reported. */
