@@ -346,4 +346,4 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 test('a read-committed consumer gets the records of committed transactions only', () =>
-  forEachSeed(SEEDS, runSeed))
+  forEachSeed(SEEDS, runSeed, [89491349]))

@@ -90,9 +90,18 @@ export function parseSegmentName(name: string): SegmentName | undefined {
 
 /** Returns the base offsets of the segments in use among the names of a folder, in the order of the names. */
 export function segmentBasesIn(names: readonly string[]): number[] {
+  return offsetsIn(names, '.log')
+}
+
+/** Works like `segmentBasesIn`, for producer snapshots. */
+export function snapshotOffsetsIn(names: readonly string[]): number[] {
+  return offsetsIn(names, '.snapshot')
+}
+
+function offsetsIn(names: readonly string[], suffix: SegmentSuffix): number[] {
   return names
     .map(parseSegmentName)
-    .flatMap(file => (file?.suffix === '.log' && !file.stage ? file.baseOffset : []))
+    .flatMap(file => (file?.suffix === suffix && !file.stage ? file.baseOffset : []))
 }
 
 /**

@@ -1,6 +1,16 @@
 import { expect, test } from 'vitest'
-import { linesOf, type OneLog, openOneLog, readAll } from '../../../test/support/fixtures/one-log.ts'
+import {
+  FOLDER,
+  linesOf,
+  type OneLog,
+  openOneLog,
+  readAll,
+  segmentFiles,
+} from '../../../test/support/fixtures/one-log.ts'
+import { replaceFile } from '../../base/disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { formatProducerSnapshot } from './producers/producer-snapshot.ts'
+import { segmentName } from './segment-names.ts'
 
 /** Opens a log whose records are committed only by `commitTo`, as if there were other replicas. */
 async function openShared(options: { directBytes?: number; cacheBytes?: number } = {}): Promise<OneLog> {
@@ -105,3 +115,27 @@ test.each(['.index', '.timeindex'])(
     expect(await keysOf(one)).toEqual(['a', 'b'])
   },
 )
+
+test.each([
+  ['a truncation', (one: OneLog) => one.log.truncateTo(2).then(() => one.disk.crash())],
+  [
+    'a start',
+    (one: OneLog) =>
+      one.log.truncateTo(2).then(async () => {
+        await writeSnapshots(one, [3])
+        return (await openOneLog({}, { disk: one.disk.crash() })).disk.crash()
+      }),
+  ],
+])('%s removes the producer snapshots beyond the end of the log for good', async (_, cut) => {
+  const one = await openShared()
+  for (const key of ['a', 'b', 'c']) await put(one, key).landed
+  await one.log.sync()
+  await writeSnapshots(one, [2, 3])
+  const files = await segmentFiles(await cut(one))
+  expect(files.filter(name => name.endsWith('.snapshot'))).toEqual(['2.snapshot'])
+})
+
+async function writeSnapshots({ disk }: OneLog, offsets: number[]): Promise<void> {
+  for (const offset of offsets)
+    await replaceFile(disk, `${FOLDER}/${segmentName(offset, '.snapshot')}`, formatProducerSnapshot([]))
+}

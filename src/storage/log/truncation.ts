@@ -21,13 +21,14 @@
  * The last segment is opened again as a new object. Pieces of it that were read ahead belong to the old
  * object, so no reader gets records that were removed.
  */
-import type { Disk } from '../../base/disk.ts'
+import { type Disk, removeIfExists } from '../../base/disk.ts'
 import type { FileHandles } from '../file-handles.ts'
 import { JournalEntryKind, type LogIdentity } from '../journal/journal-entry.ts'
 import { findBatch } from './checked-batches.ts'
 import type { DamagedSegments } from './damaged-segments.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import { LogSegment } from './log-segment.ts'
+import { segmentName, snapshotOffsetsIn } from './segment-names.ts'
 import { findSegmentAt } from './segment-search.ts'
 
 /** The part of a `PartitionLog` that its truncation needs. */
@@ -56,14 +57,34 @@ export async function truncateLog(
   if (endOffset >= log.endOffset) return
   await log.writeOut()
   log.dropTail()
-  const { journal } = environment
+  const { disk, journal } = environment
   const old = findSegmentAt(log.segments, endOffset)!
   const position = endOffset === old.baseOffset ? 0 : await findCut(log, old, endOffset)
   const place = { segment: old.baseOffset, position, offset: endOffset, epoch: log.term }
   // The new object loads them. A full disk must fail here, while the truncation can still be repeated.
   await old.writeIndexes({ final: false })
+  await removeSnapshotsAfter(disk, log.path, await disk.list(log.path), endOffset)
   await journal.write(log.identity, { ...place, kind: JournalEntryKind.CUT })
   await log.whileReplacing(() => truncateFiles(log, environment, old, position, endOffset))
+}
+
+/**
+ * Removes the producer snapshots beyond the end of a log; `names` are the files in its folder. When other
+ * records fill these offsets, such a snapshot would pass for their state, and the transactions that are
+ * rebuilt from it would be wrong.
+ *
+ * A snapshot is written only for committed records. But a crash makes a replica forget the last commits, and
+ * a forced recovery or a power cut with relaxed syncing can then take the records away.
+ */
+export async function removeSnapshotsAfter(
+  disk: Disk,
+  folder: string,
+  names: readonly string[],
+  endOffset: number,
+): Promise<void> {
+  const stale = snapshotOffsetsIn(names).filter(offset => offset > endOffset)
+  for (const offset of stale) await removeIfExists(disk, `${folder}/${segmentName(offset, '.snapshot')}`)
+  if (stale.length > 0) await disk.syncDirectory(folder)
 }
 
 async function findCut(log: TruncatedLog, segment: LogSegment, endOffset: number): Promise<number> {

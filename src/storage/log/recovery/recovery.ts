@@ -44,6 +44,7 @@ import { ProducerState } from '../producers/producer-state.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { completeRestart } from '../restart.ts'
 import { segmentBasesIn, segmentName } from '../segment-names.ts'
+import { removeSnapshotsAfter } from '../truncation.ts'
 import { JournaledTail } from './journaled-tail.ts'
 import { knownPositionOf, type LogPosition } from './known-position.ts'
 import { LogRefusedError, SHARED_FOLDER } from './log-refused-error.ts'
@@ -207,6 +208,7 @@ class Recovery {
     await this.#guardGaps()
     await this.#coverFirstGap()
     if (this.#startOffset > this.#endOffset) await this.#beginAtStart()
+    await removeSnapshotsAfter(this.#environment.disk, this.path, this.#names, this.#endOffset)
     this.#startOffset = Math.max(this.#startOffset, this.#segments[0]?.baseOffset ?? 0)
     this.#restoreTerm()
     return this.stateSoFar()

@@ -28,7 +28,7 @@ import { type ProducerEntry, parseProducerSnapshot, withoutEnded } from '../prod
 import { ProducerState } from '../producers/producer-state.ts'
 import { inlineSnapshotOf, type ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { warnOfUnprovenGap } from '../segment-guard.ts'
-import { parseSegmentName, segmentName } from '../segment-names.ts'
+import { segmentName, snapshotOffsetsIn } from '../segment-names.ts'
 import type { LogPosition } from './known-position.ts'
 import { LogRefusedError } from './log-refused-error.ts'
 
@@ -148,10 +148,7 @@ export async function findProducers(
   before: number,
 ): Promise<{ offset: number; entries: ProducerEntry[] } | undefined> {
   const first = segments[0]?.baseOffset ?? 0
-  const offsets = (await environment.disk.list(path)).flatMap(name => {
-    const parsed = parseSegmentName(name)
-    return parsed?.suffix === '.snapshot' && !parsed.stage ? [parsed.baseOffset] : []
-  })
+  const offsets = snapshotOffsetsIn(await environment.disk.list(path))
   for (const offset of offsets.sort((a, b) => b - a)) {
     if (offset >= before || offset < first) continue
     const file = `${path}/${segmentName(offset, '.snapshot')}`
