@@ -4,7 +4,7 @@
  *     hand over    a leader lets another replica serve the consumers
  *     verify       finds the first damaged batch, and logs it
  *     judge        asks the peers about a gap that a damaged guard does not explain
- *     patch        restores the batch from a peer (`segment-patch.ts`)
+ *     patch        restores the batch from a peer, or a deleted file from its handle (`segment-patch.ts`)
  *     replace      if no patch can fit, the whole replica is filled again
  *
  * Invariants:
@@ -38,7 +38,7 @@ export interface SegmentRepairsOptions {
   directories: readonly LogDirectory[]
   clock: Clock
   logger: Logger
-  /** Undefined if the broker runs alone. Damage is then only reported. */
+  /** Undefined if the broker runs alone. Corrupt batches are then only reported. */
   quorum: Pick<Quorum, 'replicas' | 'patchPeers'> | undefined
   /** Called when a log gets its first damaged segment. */
   onDamaged: (log: PartitionLog) => void
@@ -195,21 +195,24 @@ export class SegmentRepairs {
     if (!isReported) this.#report(repair, repair.damage)
     if (gap === 'unknown') return this.#postpone(repair, 'no copy')
     const replica = this.#replicaOf(repair)
-    if (!quorum || !replica) return this.#postpone(repair, undefined)
-    const copiesFrom = (offset: number) => quorum.patchPeers.copiesFrom(replica, offset)
+    const { isUnlinked } = repair.damage
+    if (!replica && !isUnlinked) return this.#postpone(repair, undefined)
+    const copiesFrom = (offset: number) => (replica ? quorum!.patchPeers.copiesFrom(replica, offset) : [])
     const { batches, left } = await patchSegment(log, environment, segment, repair.damage, {
       copiesFrom,
       pace,
     })
     this.patchedBatches += batches
-    if (batches > 0) {
-      const fields = { event: 'segment-patched', partition: log.folder, segment: segment.path, batches }
+    const fields = { event: 'segment-patched', partition: log.folder, segment: segment.path, batches }
+    if (batches > 0)
       logger.info(fields, `restored the corrupt batches of ${segment.path} from other replicas`)
-    }
+    else if (isUnlinked && !left)
+      logger.info(fields, `restored the deleted ${segment.path} from its open file`)
     if (!left) return true
     if (left.damage.offset !== repair.damage.offset && left.obstacle !== 'no fit')
       this.#report(repair, left.damage)
     repair.damage = left.damage
+    if (!replica) return this.#postpone(repair, left.obstacle)
     // The peers may never get a batch that is not committed.
     const isUncommitted = left.obstacle === 'no copy' && left.damage.offset >= log.committedEnd
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
@@ -234,18 +237,19 @@ export class SegmentRepairs {
     return evidence.includes(undefined) ? 'unknown' : 'unproven'
   }
 
-  #reachesMajorityOfOthers({ id: own, identity, voters }: Replica): boolean {
+  #reachesMajorityOfOthers(replica: Replica): boolean {
     const { replicas, patchPeers } = this.#options.quorum!
-    const others = voters.members.filter(id => id !== own).map(nodeOf)
+    const others = otherVotersOf(replica)
     // Two damaged replicas can fill a third one between them, but a single one cannot.
-    if (others.length === 1 && patchPeers.damagedIn(identity).includes(others[0]!)) return false
+    if (others.length === 1 && patchPeers.damagedIn(replica.identity).includes(others[0]!)) return false
     return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
   }
 
   /** Returns whether all other replicas that run are damaged at an offset at which this one is not. */
-  async #hasOnlyGoodCopy({ id: own, identity, voters, log }: Replica): Promise<boolean> {
+  async #hasOnlyGoodCopy(replica: Replica): Promise<boolean> {
     const { replicas, patchPeers } = this.#options.quorum!
-    const others = voters.members.filter(id => id !== own && replicas.isAlive(nodeOf(id))).map(nodeOf)
+    const { identity, log } = replica
+    const others = otherVotersOf(replica).filter(nodeId => replicas.isAlive(nodeId))
     if (!others.every(nodeId => patchPeers.damagedIn(identity).includes(nodeId))) return false
     const theirs = await Promise.all(others.map(nodeId => patchPeers.damagedRanges(nodeId, identity)))
     const ours = damagedRangesOf(log)
@@ -288,4 +292,9 @@ export class SegmentRepairs {
       )
     return 'No reachable replica has an intact copy. Nothing is removed, and the broker keeps trying'
   }
+}
+
+/** Returns the ids of the brokers that have the other voters of a replica's group. */
+function otherVotersOf({ id, voters }: Replica): number[] {
+  return voters.members.filter(one => one !== id).map(nodeOf)
 }

@@ -35,7 +35,7 @@ export interface PatchSource {
    * Yields the answer of one peer after another: whole batches from `offset` on, an empty buffer if the peer
    * cannot read them now, or null if it has compacted or deleted them.
    */
-  copiesFrom(offset: number): AsyncIterable<Buffer | null>
+  copiesFrom(offset: number): AsyncIterable<Buffer | null> | Iterable<Buffer | null>
   pace: ReadThrottle
 }
 
@@ -57,8 +57,8 @@ const COPY_BYTES = 1 << 20
 
 /**
  * Patches all damage of a segment, up to the first batch that no peer has. Reads the segment three times and
- * writes it once, but only if a peer has the batch at `damage`. Throws SegmentGoneError if the segment leaves
- * the log in the meantime.
+ * writes it once, but only if a peer has the batch at `damage`, or the file is merely unlinked. Throws
+ * SegmentGoneError if the segment leaves the log in the meantime.
  */
 export function patchSegment(
   log: PartitionLog,
@@ -90,10 +90,7 @@ class SegmentPatch {
   async run(damage: SegmentDamage): Promise<PatchResult> {
     const log = this.#log
     const failure = (obstacle: PatchFailure) => ({ batches: 0, left: { damage, obstacle } })
-    const isCompacted = await this.#segment
-      .mayHaveGaps()
-      .catch(error => isStorageDamage(error) || Promise.reject(error))
-    const probe = isCompacted ? 'no fit' : await this.#fetch(damage)
+    const probe = damage.isUnlinked ? undefined : await this.#fetch(damage)
     if (typeof probe === 'string') return failure(probe)
     return log.takeTurn(async () => {
       this.#requirePresent()
@@ -182,7 +179,10 @@ class SegmentPatch {
   /** Returns at least one batch of a peer that continues the segment at a boundary, or why there is none. */
   async #fetch(from: BatchBoundary): Promise<Buffer[] | PatchFailure> {
     const end = landedEndOf(this.#log, this.#segment)
-    if (from.offset >= end.offset) return 'no fit'
+    const isCompacted = await this.#segment
+      .mayHaveGaps()
+      .catch(error => isStorageDamage(error) || Promise.reject(error))
+    if (isCompacted || from.offset >= end.offset) return 'no fit'
     let obstacle: PatchFailure = 'no copy'
     for await (const bytes of this.#source.copiesFrom(from.offset)) {
       if (bytes?.length === 0) continue
