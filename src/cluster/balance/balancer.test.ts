@@ -273,6 +273,17 @@ test('a move to a broker that dies ends on another one', async () => {
   expect(world.countsOf('t').sort()).toEqual([0, 7, 7, 8, 8])
 })
 
+test('a move that is given up still rebuilds a replica that was lost meanwhile', async () => {
+  const world = new World(4).create('t', [[1, 2, 3]])
+  const image = () => world.metadata.findTopic('t')!.partitions[0]!
+  world.set('t', 0, { ...reassign(image(), [1, 2, 4], directoryOn), placedBy: PlacedBy.BALANCER })
+  const lostReplicas = [{ topicId: 't', partition: 0, joinedVersion: 0, isVoting: false }]
+  world.apply([{ type: 'broker', nodeId: 2, value: { ...world.metadata.findBroker(2)!, lostReplicas } }])
+  world.dead.add(4)
+  await world.clock.advance(30_000)
+  expect(image()).toMatchObject({ wanted: [1, 2, 3], learners: [] })
+})
+
 test('a drained broker is emptied although the target of a move dies, in every mode', async () => {
   const world = new World(5, { mode: 'off' }).create('t', [[1, 2, 3]])
   world.drain(3)

@@ -231,7 +231,7 @@ test('no power cut while compaction merges two segments leaves one of them witho
     const { log } = fixture.leader('t')
     await log.rollEarly()
     const second = log.segments[1]!
-    await keepBatches(fixture.cluster, { nodeId: 1, segments: [second] }, [4])
+    await keepBatches(fixture.cluster, { nodeId: 1, segments: [second] }, [])
     await fixture.cluster.brokers.get(1)!.context.directories[0]!.checkpoint()
     const { disk } = fixture.cluster.hosts.get(1)!
     const random = new SeededRandom(1)
