@@ -101,7 +101,7 @@ test('damaged replicas are replaced one after another, and only while the others
   expect(namesOf(step(refilled, 3, [1, 2, 3])!)).toEqual(['3.0', '2.2'])
 })
 
-test('until the log is verified, only a voter whose broker is down may leave', () => {
+test('until the log is verified, only a voter that is lost may leave', () => {
   const { on: directoryOn } = new Directories()
   const first = newPartition([1, 2, 3].map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId) })))
   const step = (facts: Partial<ReassignmentProgress>) =>
@@ -115,6 +115,6 @@ test('until the log is verified, only a voter whose broker is down may leave', (
     })
   expect(step({})).toBeNull()
   expect(step({ isDamaged: ({ nodeId }) => nodeId === 3 })).toBeNull()
-  expect(namesOf(step({ isDown: nodeId => nodeId === 3 })!)).toEqual(['1.0', '2.0'])
+  expect(namesOf(step({ isLost: ({ nodeId }) => nodeId === 3 })!)).toEqual(['1.0', '2.0'])
   expect(namesOf(step({ isUnverified: false })!)).toEqual(['1.0', '2.0'])
 })

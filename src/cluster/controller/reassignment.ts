@@ -17,8 +17,8 @@
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
  * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
  *   filled.
- * - An unwanted voter stays until the leader knows that another copy is intact, even if it is late or
- *   damaged. Only one whose broker is down may leave before, or a dead broker could never be removed.
+ * - An unwanted voter stays until the leader knows that another copy is intact, even if it is late, damaged
+ *   or down. Only one that is lost leaves before.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
@@ -41,8 +41,6 @@ export interface ReassignmentProgress {
   readonly caughtUp: readonly number[]
   /** Whether a voter that has to leave may have the only intact copy of some batch. */
   readonly isUnverified?: boolean
-  /** Returns whether a broker is down. Only asked if `isUnverified`. */
-  readonly isDown?: (nodeId: number) => boolean
   /**
    * Returns whether a replica no longer takes part, because its disk is lost or it has forgotten something.
    */
@@ -90,13 +88,12 @@ export function replaceLost(image: PartitionImage): PartitionImage {
  * cancelled needs this too: no broker reports its replica a second time.
  */
 export function replaceLostIfAny(
-  metadata: Pick<MetadataImage, 'isLost' | 'isDamaged'>,
+  metadata: Pick<MetadataImage, 'needsRebuild'>,
   { topicId, index }: { topicId: string; index: number },
   image: PartitionImage,
 ): PartitionImage {
-  const isHurt = (one: ReplicaImage) =>
-    metadata.isLost(one, topicId, index) || metadata.isDamaged(one, topicId, index)
-  return image.voters.length > 1 && image.voters.some(isHurt) ? replaceLost(image) : image
+  const isDue = image.voters.some(one => metadata.needsRebuild(one, topicId, index))
+  return isDue && image.voters.length > 1 ? replaceLost(image) : image
 }
 
 /**
@@ -122,8 +119,8 @@ export function nextReassignmentStep(
   if (learners.length > 0) return null
   const damaged = voters.filter(one => progress.isDamaged?.(one))
   const isUnwanted = isUnwantedIn(image)
-  const mayGo = ({ nodeId }: ReplicaImage) => !progress.isUnverified || progress.isDown?.(nodeId)
-  const spare = damaged.find(one => isSpare(image, one, progress) && (!isUnwanted(one) || mayGo(one)))
+  const mayGo = (one: ReplicaImage) => !isUnwanted(one) || !progress.isUnverified
+  const spare = damaged.find(one => isSpare(image, one, progress) && mayGo(one))
   if (spare) return addLearners(withoutVoter(image, spare, []), progress.directoryOn)
   const superfluous = voters.filter(one => isUnwanted(one) && one.nodeId !== progress.leaderId && mayGo(one))
   // A replica that is late or away leaves first. Otherwise, the rest might lack a majority.

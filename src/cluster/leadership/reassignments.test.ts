@@ -14,6 +14,7 @@ import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alt
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { ConfigResourceCode, isReassigning, nodesOf } from '../metadata/metadata-image.ts'
+import { ReplicaController } from './replica-controller.ts'
 
 const on = (cluster: SimulatedCluster, id: number) => cluster.findPartition(id)
 const nodes = (cluster: SimulatedCluster, id = 1) =>
@@ -299,3 +300,20 @@ test.each([0, 1, 2, 3, 5])('a move that is cancelled after %i ms leaves no repli
     expect(on(cluster, 3) !== undefined).toBe(nodes(cluster).includes(3))
   }),
 )
+
+test('a report that a leader made under an earlier goal removes no replica', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1, 2, 3]])
+    await move(cluster, [1])
+    const { metadata } = cluster.brokers.get(1)!.context.cluster
+    const { topicId, partitions } = metadata.findTopic('t')!
+    const { votersVersion } = partitions[0]!
+    const report = { topicId, partition: 0, votersVersion, caughtUp: [1, 2, 3], isUnverified: false }
+    const stepsFor = (wanted: number[]) =>
+      new ReplicaController(metadata, []).advance(1, [{ ...report, wanted }], {
+        brokers: [],
+        directoryOn: () => '',
+      })
+    expect(stepsFor([1, 2])).toEqual([])
+    expect(stepsFor([1])).toHaveLength(1)
+  }))

@@ -5,7 +5,7 @@
  *     all brokers replay the record, the leader sees more  ◄─                 next step
  *
  * Each broker watches the partitions that it leads itself. A report can be lost or come late: it names a
- * version of the voters, has no effect if that is no longer the newest, and is repeated.
+ * version of the voters and a goal, has no effect if one of them is outdated, and is repeated.
  *
  * A leader never leaves without handing over first. So its own log is the copy that it verifies before
  * another voter leaves.
@@ -114,9 +114,9 @@ export class Reassignments {
     }
     if (!replica.isReadyForNextVoters) return undefined
     const caughtUp = replica.followers?.caughtUp(clock.mono()) ?? []
-    const { topicId, votersVersion } = { ...topic, ...image }
+    const { topicId, votersVersion, wanted } = { ...topic, ...image }
     const isUnverified = mustVerify && !this.#verifier.isIntact(replica.log)
-    return { topicId, partition: index, votersVersion, caughtUp, isUnverified }
+    return { topicId, partition: index, votersVersion, wanted: [...wanted], caughtUp, isUnverified }
   }
 
   async #advance(leaderId: number, ready: readonly ReadyPartition[]): Promise<void> {

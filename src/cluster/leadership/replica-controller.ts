@@ -111,16 +111,16 @@ export class ReplicaController {
 
   /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
   advance(leaderId: number, ready: readonly ReadyPartition[], place: Placement): MetadataChange[] {
-    return ready.flatMap(({ topicId, partition: index, votersVersion, caughtUp, isUnverified }) => {
+    return ready.flatMap(({ topicId, partition: index, votersVersion, wanted, caughtUp, isUnverified }) => {
       const topic = this.#metadata.findTopicById(topicId)
       const image = topic?.partitions[index]
-      // The report is repeated until its leader has heard of the next version.
-      if (image?.votersVersion !== votersVersion) return []
+      // The report is repeated until its leader has heard of the next version. A new goal may keep the
+      // version, but need a verification that the old one did not.
+      if (image?.votersVersion !== votersVersion || image.wanted.join() !== wanted.join()) return []
       const value = nextReassignmentStep(image, {
         leaderId,
         caughtUp,
         isUnverified,
-        isDown: nodeId => !place.brokers.some(one => one.nodeId === nodeId && one.isAlive),
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
         keepsObservers: this.#everywhere.includes(topic!.name),

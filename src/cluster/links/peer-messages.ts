@@ -168,6 +168,8 @@ export const VotersReady = definePeerMessage('VotersReady', {
     partition: int32,
     /** Version of the voters that are ready for the next one. */
     votersVersion: int32,
+    /** The goal of the reassignment, as far as the leader knows. */
+    wanted: arrayOf(int32),
     /** Ids of the brokers whose replicas have caught up. */
     caughtUp: arrayOf(int32),
     /** Whether the leader has yet to verify or repair its log, before a voter may leave. */

@@ -230,9 +230,7 @@ export class MetadataVoters {
       voters: followVoters(image, { candidates, leaderId, chosen, listed: voters.length }),
       nodes: brokers.map(([id]) => id),
       canJoin,
-      isHurt: one =>
-        canJoin(one.nodeId) &&
-        (metadata.isLost(one, topicId, index) || metadata.isDamaged(one, topicId, index)),
+      isHurt: one => canJoin(one.nodeId) && metadata.needsRebuild(one, topicId, index),
       directoryOn: id => placement().directoryOn(id),
     })
     return value === image ? [] : [{ type: 'partition', topicId, index, value }]

@@ -232,6 +232,11 @@ export class MetadataImage {
     return this.#reported.get(replica.nodeId)?.get(reportKey(topicId, index, replica)) === 'damaged'
   }
 
+  /** Returns whether a replica is lost or damaged. */
+  needsRebuild(replica: ReplicaImage, topicId: string, index: number): boolean {
+    return this.isLost(replica, topicId, index) || this.isDamaged(replica, topicId, index)
+  }
+
   findTopic(name: string): TopicImage | undefined {
     return this.#byName.get(name)
   }

@@ -16,9 +16,14 @@ const OFFSETS = Array.from({ length: 35 }, (_, offset) => offset)
 const KEPT = OFFSETS.filter(offset => offset % 10 !== 9)
 
 /** Plays a scenario on four brokers, of which `nodeIds` have the partition. */
-const play = (nodeIds: number[], scenario: (cluster: SimulatedCluster) => Promise<void>) =>
+const play = (nodeIds: number[], scenario: (cluster: SimulatedCluster) => Promise<void>, settings = {}) =>
   SimulatedCluster.playOn(
-    { brokers: 4, services: [], logger: silentLogger, settings: { ...UNCACHED, 'min.insync.replicas': 1 } },
+    {
+      brokers: 4,
+      services: [],
+      logger: silentLogger,
+      settings: { ...UNCACHED, 'min.insync.replicas': 1, ...settings },
+    },
     async cluster => {
       const partition = new DamagedPartition(cluster, 't')
       await cluster.createTopic('t', [nodeIds])
@@ -165,13 +170,88 @@ test('a leader that must leave lets its successors be rebuilt, if one is corrupt
     await expectWholeOn(cluster, [1, 4])
   }))
 
-test('a dead broker can be removed although all other replicas are corrupt', () =>
+test.each([
+  ['was read', true],
+  ['is unknown', false],
+])('a broker that is down keeps the only good copy, if the corruption of the others %s', (_, isRead) =>
+  play([1, 2, 3], async cluster => {
+    await cluster.brokers.get(3)!.close()
+    if (isRead) await corrupt(cluster, 15, 15)
+    else for (const nodeId of [1, 2]) await new DamagedPartition(cluster, 't').flip(nodeId, 15)
+    await cluster.reassign('t', [1, 2])
+    await cluster.pause(30_000)
+    await cluster.start(3)
+    await expectWholeOn(cluster, [1, 2])
+  }),
+)
+
+test.each([
+  [[15], [1, 2]],
+  [
+    [5, 25],
+    [1, 2, 4],
+  ],
+])(
+  'a dead broker is removed although others are corrupt at %j, if %j can have every batch',
+  (offsets, wanted) =>
+    play([1, 2, 3], async cluster => {
+      await cluster.brokers.get(3)!.close()
+      await corrupt(cluster, ...offsets)
+      await cluster.reassign('t', wanted)
+      await expectWholeOn(cluster, wanted)
+    }),
+)
+
+test.each([
+  [
+    'the corrupt records are deleted',
+    (cluster: SimulatedCluster) => cluster.partitionOn(cluster.leadersOf('t', 1)[0]!).deleteRecordsBefore(20),
+  ],
+  [
+    'it returns with an empty disk',
+    (cluster: SimulatedCluster) => {
+      cluster.hosts.get(3)!.loseDisk()
+      return cluster.start(3)
+    },
+  ],
+])('a dead broker with the only good copy is removed once %s', (_, giveUp) =>
   play([1, 2, 3], async cluster => {
     await cluster.brokers.get(3)!.close()
     await corrupt(cluster, 15, 15)
     await cluster.reassign('t', [1, 2])
-    await cluster.until(() => nodesOf(imageOf(cluster)).length === 2 && !isReassigning(imageOf(cluster)))
-  }))
+    await cluster.pause(30_000)
+    expect(imageOf(cluster).voters).toHaveLength(3)
+    await giveUp(cluster)
+    await cluster.until(() => imageOf(cluster).voters.length === 2)
+  }),
+)
+
+test.each([
+  { nodeIds: [1], baseOffset: 10 },
+  { nodeIds: [1], baseOffset: 30 },
+  { nodeIds: [1, 2], baseOffset: 10 },
+])(
+  'segment $baseOffset is restored from its open file, if it is deleted on all of $nodeIds',
+  ({ nodeIds, baseOffset }) =>
+    play(
+      nodeIds,
+      async cluster => {
+        for (const nodeId of nodeIds) {
+          await entriesOf(cluster.partitionOn(nodeId))
+          await cluster.hosts
+            .get(nodeId)!
+            .disk.remove(cluster.partitionOn(nodeId).log.findSegment(baseOffset)!.path)
+        }
+        await cluster.pause(30_000)
+        for (const nodeId of nodeIds) {
+          cluster.hosts.get(nodeId)!.kill()
+          await cluster.start(nodeId)
+        }
+        await expectWholeOn(cluster, nodeIds)
+      },
+      { 'loggerhead.scrub.interval.ms': 1_000 },
+    ),
+)
 
 test.each([
   [25, 15],

@@ -250,10 +250,7 @@ export class LostReplicas implements ReplicaFilter {
     const { metadata, metadataRepair } = this.#options
     const image = metadata.findTopicById(topicId)?.partitions[index]
     if (!image) return metadataRepair().isWhole // the metadata log itself, or a deleted topic
-    const isHurt = image.voters.some(
-      one => metadata.isLost(one, topicId, index) || metadata.isDamaged(one, topicId, index),
-    )
-    return !isReassigning(image) && !isHurt
+    return !isReassigning(image) && !image.voters.some(one => metadata.needsRebuild(one, topicId, index))
   }
 
   #mayGoOn(partition: Partition): boolean {
