@@ -461,6 +461,25 @@ describe('behind a leader that goes silent', { tags: ['system'] }, () => {
     }),
   )
 
+  test.each([0, 15_000, 40_000])('a fetcher stops at once after all have been silent for %i ms', ms =>
+    SimulatedCluster.play(async cluster => {
+      await cluster.createTopic('t', [cluster.nodes])
+      const world = new SimulatedHost(cluster.simulation, 'reader').boot()
+      const client = new KafkaClient({
+        bootstrap: [{ host: 'broker-1', port: 9092 }],
+        world,
+        timeoutMs: 60_000,
+      })
+      const fetcher = new PartitionFetcher(client, [{ topic: 't', partition: 0, offset: 0 }])
+      const next = fetcher.batches().next()
+      if (ms > 0) await cluster.pause(1_000)
+      for (const nodeId of cluster.nodes) cluster.simulation.network.cut('reader', `broker-${nodeId}`)
+      await cluster.pause(ms)
+      fetcher.stop()
+      expect(await Promise.race([next, cluster.pause(100)])).toMatchObject({ done: true })
+    }),
+  )
+
   test.each([4_000, 30_000])(
     'a fetcher goes on although the other brokers hold its fetches for %i ms',
     maxWaitMs =>

@@ -367,15 +367,18 @@ export class PartitionFetcher {
   }
 
   /** After a silence, asking the other brokers may take `maxWaitMs`. `stop` ends that wait. */
-  #waitForRetry(error: Error, source: number): Promise<boolean> {
+  #waitForRetry(error: Error, source: number): Promise<boolean | undefined> {
     // A fetch expires sooner than a patient client, and can always be repeated.
     const mayPass = (one: unknown) => isRetriable(one) || isSilence(one)
     const mayRetry = this.#pausesAfter(error, source).after(error, mayPass)
-    if (!isSilence(error)) return mayRetry
-    const stopped = new Promise<boolean>(resolve => {
-      this.#onStop = () => resolve(false)
+    return isSilence(error) ? this.#unlessStopped(mayRetry) : mayRetry
+  }
+
+  #unlessStopped<T>(work: Promise<T>): Promise<T | undefined> {
+    const stopped = new Promise<undefined>(resolve => {
+      this.#onStop = () => resolve(undefined)
     })
-    return Promise.race([mayRetry, stopped])
+    return Promise.race([work, stopped])
   }
 
   #pausesAfter(error: Error, source: number): Backoff {
@@ -409,7 +412,7 @@ export class PartitionFetcher {
   /** Updates the leaders of the partitions. */
   async #updateLeaders(): Promise<void> {
     const topics = new Set([...this.#progress.values()].map(({ topic }) => topic))
-    if (topics.size > 0) await this.#client.refresh([...topics])
+    if (topics.size > 0 && !this.#isStopped) await this.#unlessStopped(this.#client.refresh([...topics]))
   }
 }
 
