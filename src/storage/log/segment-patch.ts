@@ -101,14 +101,14 @@ class SegmentPatch {
       await log.sync() // after a crash, the old file may be the one that remains
       await this.#requireRoom()
       try {
-        return await this.#replace()
+        return await this.#replace(damage)
       } finally {
         await removeIfExists(this.#environment.disk, this.#copyPath).catch(() => {})
       }
     })
   }
 
-  async #replace(): Promise<PatchResult> {
+  async #replace({ isUnlinked }: SegmentDamage): Promise<PatchResult> {
     const { disk, handles } = this.#environment
     const segment = this.#segment
     const copy = await disk.open(this.#copyPath, { mode: 'replace' })
@@ -116,9 +116,11 @@ class SegmentPatch {
     let isBetter: boolean
     try {
       await this.#fill(copy)
-      result = await this.#patch(copy)
-      // Without damage in the copy, the first read had failed by chance, or the open file was deleted.
-      isBetter = result.batches > 0 || (!result.left && (await isFileLost(disk, segment)))
+      // An exact copy is better than no file, even if it is corrupt. The next attempt can patch it.
+      const isRescue = isUnlinked === true && !this.#hasHoles
+      result = await this.#patch(copy, async damage => (isRescue ? 'busy' : this.#fetch(damage)))
+      // Without damage in the copy, the first read had failed by chance.
+      isBetter = isRescue || result.batches > 0 || (!result.left && (await isFileLost(disk, segment)))
       if (isBetter) await copy.sync()
     } finally {
       await copy.close()
@@ -148,7 +150,10 @@ class SegmentPatch {
   }
 
   /** Overwrites the damaged batches of the copy. If the result counts no batch, the copy must not be used. */
-  async #patch(copy: File): Promise<PatchResult> {
+  async #patch(
+    copy: File,
+    fetch: (from: BatchBoundary) => Promise<Buffer[] | PatchFailure>,
+  ): Promise<PatchResult> {
     const read = async (position: number, length: number) => {
       await this.#source.pace(length)
       const bytes = Buffer.allocUnsafeSlow(length)
@@ -160,7 +165,7 @@ class SegmentPatch {
     for (;;) {
       const damage = await findFirstDamage(this.#log, this.#segment, { from, to, read })
       if (!damage) return { batches }
-      const fetched = await this.#fetch(damage)
+      const fetched = await fetch(damage)
       if (typeof fetched === 'string') {
         // Only a good batch of our own after the last patch proves that this patch has the right size.
         const isProgress = damage.position > from.position && !this.#hasHoles

@@ -29,7 +29,7 @@ export interface SegmentDamage extends BatchBoundary {
   readonly isApproximate?: boolean
   /** True if the batches are whole, but end early, and no guard says that compaction has removed the rest. */
   readonly isUnprovenGap?: boolean
-  /** True if the file was deleted, but is still open and intact. It can be restored without a peer. */
+  /** True if the file was deleted, but is still open and readable. It can be restored without a peer. */
   readonly isUnlinked?: boolean
 }
 
@@ -90,7 +90,12 @@ export async function verifySegment(
     damage || acceptsGap ? undefined : await log.damagedSegments.findUnprovenGap(segment, batchesEnd)
   if (segment.isDeleted || log.isClosed) throw new SegmentGoneError(segment.path)
   if (isMissing)
-    return { position: 0, offset: segment.baseOffset, reason: 'the file is missing', isUnlinked: !damage }
+    return {
+      position: 0,
+      offset: segment.baseOffset,
+      reason: 'the file is missing',
+      isUnlinked: !damage?.isApproximate,
+    }
   if (gap) return { position: gap.position, offset: batchesEnd, reason: gap.reason, isUnprovenGap: true }
   if (damage || log.isPinned) return damage
   if (!indexes) {
