@@ -397,8 +397,8 @@ export const loggerheadSettings = {
   'loggerhead.scrub.interval.ms': long(604_800_000, {
     min: 0,
     doc:
-      'Interval between passes of the scrubber over all segments. With 0, corruption is detected only by ' +
-      'other reads.',
+      'Interval between passes of the scrubber over all segments. With 0, it reads only the partitions ' +
+      'of which a replica is known to be corrupt.',
   }),
   'loggerhead.tail.cache.bytes': byteBudget(25_165_824, {
     min: 0,

@@ -119,6 +119,7 @@ function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubbe
     replace: replica => replaceDamaged(cluster, replica),
   })
   quorum?.patchPeers.onPeerDamaged.subscribe(onDamaged)
+  if (quorum) quorum.patchPeers.ensureScrubbed = log => scrubber.ensureScrubbed(log)
   scrubber.start()
   repairs.start()
   return { scrubber, repairs }

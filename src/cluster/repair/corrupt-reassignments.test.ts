@@ -8,7 +8,9 @@ import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { DamagedPartition, keepBatches, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { readWhole } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
+import { buildBatch } from '../../protocol/record.ts'
 import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
 const OFFSETS = Array.from({ length: 35 }, (_, offset) => offset)
@@ -264,3 +266,85 @@ test.each([
     await expectWholeOn(cluster, [1, 2, 3])
   }),
 )
+
+test('a corrupt leader hands over unasked, so that a dead broker can be removed', () =>
+  play([1, 2, 3], async cluster => {
+    await cluster.brokers.get(3)!.close()
+    // Broker 2 gives the leadership back, and is then patched.
+    await new DamagedPartition(cluster, 't').flip(1, 5)
+    await new DamagedPartition(cluster, 't').flip(2, 32)
+    await cluster.reassign('t', [1, 2])
+    await expectWholeOn(cluster, [1, 2])
+  }))
+
+test.each([[[1, 2]], [[1, 2, 3]]])(
+  'a gap that only a dead broker could explain is accepted once it returns empty, and %j are wanted',
+  wanted =>
+    play([1, 2, 3], async cluster => {
+      const guard = cluster.partitionOn(1).log.findSegment(10)!.file('.guard')
+      for (const nodeId of [1, 2, 3]) await cluster.brokers.get(nodeId)!.close()
+      for (const nodeId of [1, 2]) await cluster.hosts.get(nodeId)!.disk.remove(guard)
+      await Promise.all([1, 2].map(nodeId => cluster.start(nodeId)))
+      await cluster.pause(5_000)
+      await cluster.reassign('t', wanted)
+      await cluster.pause(30_000)
+      expect(imageOf(cluster).voters).toHaveLength(3)
+      cluster.hosts.get(3)!.loseDisk()
+      await cluster.start(3)
+      await expectWholeOn(cluster, wanted)
+    }),
+)
+
+test.each([
+  ['disabled', { 'loggerhead.scrub.interval.ms': 0 }],
+  ['slow', { 'loggerhead.scrub.bytes.per.second': 65_536 }],
+])('a rebuild waits until the other replicas have read their copies, if the scrubber is %s', (_, settings) =>
+  play(
+    [1, 2, 3],
+    async cluster => {
+      const partition = new DamagedPartition(cluster, 't')
+      const large = { key: 'large', value: 'x'.repeat(900_000), timestamp: cluster.client.clock.wall() }
+      for (const nodeId of [1, 2, 3]) cluster.partitionOn(nodeId).log.roll()
+      await (await cluster.partitionOn(partition.leader).append(buildBatch([large]), null)).done
+      await partition.append('last')
+      await cluster.pause(1_000)
+      for (const nodeId of [1, 2, 3]) {
+        await cluster.brokers.get(nodeId)!.context.directories[0]!.checkpoint()
+        cluster.partitionOn(nodeId).log.dropTail()
+      }
+      for (const nodeId of [1, 2]) await partition.flip(nodeId, 36)
+      await partition.flip(3, 5)
+      const { id } = cluster.partitionOn(3).replica
+      await expect(entriesOf(cluster.partitionOn(3))).rejects.toThrow('corrupt')
+      await cluster.until(
+        () => cluster.findPartition(3)?.replica.id !== id && !isReassigning(imageOf(cluster)),
+        120_000,
+      )
+      for (const nodeId of [1, 2, 3])
+        expect((await entriesOf(cluster.partitionOn(nodeId))).map(({ offset }) => offset)).toEqual([
+          ...KEPT,
+          35,
+          36,
+        ])
+    },
+    settings,
+  ),
+)
+
+test('a deleted segment is restored from its open file although one of its batches is corrupt', () =>
+  play(
+    [1],
+    async cluster => {
+      const { disk } = cluster.hosts.get(1)!
+      const { log } = cluster.partitionOn(1)
+      await entriesOf(cluster.partitionOn(1))
+      await new DamagedPartition(cluster, 't').flip(1, 34)
+      const { path } = log.findSegment(30)!
+      const bytes = await readWhole(disk, path)
+      await disk.remove(path)
+      await cluster.pause(30_000)
+      expect((await readWhole(disk, path)).equals(bytes)).toBe(true)
+      expect(Array.from(log.damagedSegments, ({ baseOffset }) => baseOffset)).toEqual([30])
+    },
+    { 'loggerhead.scrub.interval.ms': 1_000 },
+  ))

@@ -10,7 +10,7 @@
  * Invariants:
  * - A damaged replica keeps its vote, and may lead. It knows which records it has confirmed, and so it never
  *   votes for a replica that lacks them.
- * - A replica is not replaced while it has a segment that is known to be damaged on all others.
+ * - A replica is replaced only when each segment that is intact here is also intact on a scrubbed peer.
  * - If nobody has a good copy, nothing is removed. The attempts go on, at longer intervals.
  */
 import { backoffMs } from '../../base/backoff.ts'
@@ -218,10 +218,11 @@ export class SegmentRepairs {
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
     // Until then, a peer may turn up with the batch, or retention may remove it.
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
-    if (obstacle === 'no fit' && isLastResort && !(await this.#hasOnlyGoodCopy(replica))) {
-      this.#options.replace(replica)
-      this.#transferLeadership(repair) // a leader cannot leave the voters
-    }
+    const isReplaced = obstacle === 'no fit' && isLastResort && !(await this.#mayHaveOnlyGoodCopy(replica))
+    if (isReplaced) this.#options.replace(replica)
+    // A leader cannot leave the voters. Nor can any other voter, until an intact replica leads.
+    if (isReplaced || (obstacle === 'no fit' && this.#hasIntactSuccessor(replica)))
+      this.#transferLeadership(repair)
     return this.#postpone(repair, obstacle)
   }
 
@@ -245,13 +246,19 @@ export class SegmentRepairs {
     return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
   }
 
-  /** Returns whether all other replicas that run are damaged at an offset at which this one is not. */
-  async #hasOnlyGoodCopy(replica: Replica): Promise<boolean> {
+  #hasIntactSuccessor({ identity, followers, log }: Replica): boolean {
+    const damaged = this.#options.quorum!.patchPeers.damagedIn(identity)
+    return followers?.inSyncAt(log.committedEnd).some(nodeId => !damaged.includes(nodeId)) ?? false
+  }
+
+  /** Returns whether all other replicas that run are unverified or damaged at an offset that is good here. */
+  async #mayHaveOnlyGoodCopy(replica: Replica): Promise<boolean> {
     const { replicas, patchPeers } = this.#options.quorum!
     const { identity, log } = replica
     const others = otherVotersOf(replica).filter(nodeId => replicas.isAlive(nodeId))
-    if (!others.every(nodeId => patchPeers.damagedIn(identity).includes(nodeId))) return false
-    const theirs = await Promise.all(others.map(nodeId => patchPeers.damagedRanges(nodeId, identity)))
+    const answers = await Promise.all(others.map(nodeId => patchPeers.damagedRanges(nodeId, identity)))
+    const theirs = answers.filter(ranges => ranges !== null)
+    if (theirs.length === 0) return true
     const ours = damagedRangesOf(log)
     const covers = (ranges: SegmentRange[], at: number) => ranges.some(([from, to]) => from <= at && at < to)
     // A stretch of such offsets begins where a range of theirs begins, or where one of ours ends.

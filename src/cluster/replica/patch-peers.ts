@@ -41,7 +41,8 @@ const gapEvidenceMethod = peerMethod<PatchRequest & { readonly endOffset: number
 /** The offsets of a segment: its first, and the one after its last. */
 export type SegmentRange = readonly [number, number]
 
-const damagedRangesMethod = peerMethod<ReturnType<typeof groupFields>, SegmentRange[]>(
+/** Returns null until the broker has read all of its replica. */
+const damagedRangesMethod = peerMethod<ReturnType<typeof groupFields>, SegmentRange[] | null>(
   'repair.damagedRanges',
   {
     idempotency: 'read-only',
@@ -82,6 +83,8 @@ export class PatchPeers {
   revision = 0
   /** Called with this broker's log of a group, when another replica turns out to be damaged. */
   readonly onPeerDamaged = new Subscribers<[log: PartitionLog]>()
+  /** See `Scrubber.ensureScrubbed`. Set once the scrubber runs. */
+  ensureScrubbed = (_: PartitionLog) => false
 
   constructor(options: PatchPeersOptions) {
     this.#options = options
@@ -94,7 +97,10 @@ export class PatchPeers {
     options.peers.handle(gapEvidenceMethod, ({ offset, endOffset, ...group }) =>
       findGapEvidence(requireLog(group), offset, endOffset),
     )
-    options.peers.handle(damagedRangesMethod, group => damagedRangesOf(requireLog(group)))
+    options.peers.handle(damagedRangesMethod, group => {
+      const log = requireLog(group)
+      return this.ensureScrubbed(log) ? damagedRangesOf(log) : null
+    })
   }
 
   /** Whether any other broker has damaged segments. */
@@ -167,9 +173,9 @@ export class PatchPeers {
     )
   }
 
-  /** Asks another broker where its replica is damaged. */
-  damagedRanges(nodeId: number, group: LogIdentity): Promise<SegmentRange[]> {
-    return this.#ask(nodeId, damagedRangesMethod, groupFields(group, -1))
+  /** Asks another broker where its replica is damaged. Null stands for no answer, or an unfinished scrub. */
+  damagedRanges(nodeId: number, group: LogIdentity): Promise<SegmentRange[] | null> {
+    return this.#ask(nodeId, damagedRangesMethod, groupFields(group, -1)).catch(() => null)
   }
 
   async #ask<Input, Output>(

@@ -18,7 +18,7 @@ export interface ScrubberOptions {
   directories: readonly LogDirectory[]
   clock: Clock
   logger: Logger
-  /** Time from the beginning of one pass to that of the next. With 0, only guards are upgraded. */
+  /** Time from the beginning of one pass to that of the next. With 0, there are no passes. */
   intervalMs: number
   bytesPerSecond: number
 }
@@ -36,6 +36,8 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   /** Logs that do not wait for their turn. */
   readonly #urgent = new Map<PartitionLog, LogDirectory>()
+  /** The logs that were urgent, and have been read since. */
+  readonly #scrubbed = new WeakSet<PartitionLog>()
   #running: Promise<void> | undefined
   #sleep: { timer: Timer; end: () => void; isIdle: boolean } | undefined
   readonly #progress = new Map<LogDirectory, ScrubProgress>()
@@ -61,9 +63,15 @@ export class Scrubber {
   /** Scrubs a log next. Called when one of its replicas is damaged, because the others must then be good. */
   prioritize(log: PartitionLog): void {
     const directory = this.#options.directories.find(({ root }) => root === log.root)
-    if (!directory || !this.#running || this.#options.intervalMs === 0) return
+    if (!directory || !this.#running) return
     this.#urgent.set(log, directory)
     if (this.#sleep?.isIdle) this.#wake()
+  }
+
+  /** Returns whether a log was read whole since it was last prioritized. Prioritizes it if it never was. */
+  ensureScrubbed(log: PartitionLog): boolean {
+    if (!this.#scrubbed.has(log)) this.prioritize(log)
+    return this.#scrubbed.has(log) && !this.#urgent.has(log)
   }
 
   async close(): Promise<void> {
@@ -76,7 +84,7 @@ export class Scrubber {
     const { directories, intervalMs } = this.#options
     const isOn = intervalMs > 0
     const idleMs = isOn ? Math.min(intervalMs, IDLE_MS) : IDLE_MS
-    while (!this.#isClosed && (isOn || !this.#upgradesGuard)) {
+    while (!this.#isClosed) {
       await this.#pause(this.#urgent.size > 0 ? 0 : idleMs, true)
       await this.#scrubUrgent()
       if (!this.#upgradesGuard) await this.#upgradeGuards()
@@ -143,6 +151,7 @@ export class Scrubber {
     for (const [log, directory] of this.#urgent) {
       for (const segment of [...log.segments]) await this.#scrubSegment(directory, log, segment)
       this.#urgent.delete(log)
+      if (!this.#isClosed) this.#scrubbed.add(log)
     }
   }
 
