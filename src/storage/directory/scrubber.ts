@@ -26,6 +26,8 @@ export interface ScrubberOptions {
 /** Time from the start to the first look for work, and between two looks. */
 const IDLE_MS = 30_000
 const SAVE_MS = 10_000
+/** An urgent scrub vouches for a log this long after its end, or after the last question about it. */
+const VOUCH_MS = 60_000
 /** A smaller read counts as this many bytes, so that the throttle also limits the number of seeks. */
 const READ_BYTES_MIN = 64 << 10
 /** Tiny batches cost much time for few bytes. So the scrubber also rests four times as long as it works. */
@@ -36,8 +38,8 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   /** Logs that do not wait for their turn. */
   readonly #urgent = new Map<PartitionLog, LogDirectory>()
-  /** The logs that were urgent, and have been read since. */
-  readonly #scrubbed = new WeakSet<PartitionLog>()
+  /** The logs that were urgent, and until when their scrub counts. */
+  readonly #vouchedUntil = new WeakMap<PartitionLog, number>()
   #running: Promise<void> | undefined
   #sleep: { timer: Timer; end: () => void; isIdle: boolean } | undefined
   readonly #progress = new Map<LogDirectory, ScrubProgress>()
@@ -65,13 +67,20 @@ export class Scrubber {
     const directory = this.#options.directories.find(({ root }) => root === log.root)
     if (!directory || !this.#running) return
     this.#urgent.set(log, directory)
+    this.#vouchedUntil.delete(log)
     if (this.#sleep?.isIdle) this.#wake()
   }
 
-  /** Returns whether a log was read whole since it was last prioritized. Prioritizes it if it never was. */
+  /**
+   * Returns whether a log has just been read whole, and otherwise prioritizes it. A caller that keeps asking,
+   * because it waits for other brokers too, does not cause another read.
+   */
   ensureScrubbed(log: PartitionLog): boolean {
-    if (!this.#scrubbed.has(log)) this.prioritize(log)
-    return this.#scrubbed.has(log) && !this.#urgent.has(log)
+    const now = this.#options.clock.mono()
+    const isScrubbed = now < (this.#vouchedUntil.get(log) ?? -Infinity)
+    if (isScrubbed) this.#vouchedUntil.set(log, now + VOUCH_MS)
+    else this.prioritize(log)
+    return isScrubbed
   }
 
   async close(): Promise<void> {
@@ -149,21 +158,26 @@ export class Scrubber {
 
   async #scrubUrgent(): Promise<void> {
     for (const [log, directory] of this.#urgent) {
-      for (const segment of [...log.segments]) await this.#scrubSegment(directory, log, segment)
+      let isRead = true
+      for (const segment of [...log.segments])
+        isRead = (await this.#scrubSegment(directory, log, segment)) && isRead
       this.#urgent.delete(log)
-      if (!this.#isClosed) this.#scrubbed.add(log)
+      if (isRead) this.#vouchedUntil.set(log, this.#options.clock.mono() + VOUCH_MS)
     }
   }
 
-  async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: LogSegment): Promise<void> {
-    if (this.#isClosed) return
+  /** Returns false if it is unknown whether the segment is intact. */
+  async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: LogSegment): Promise<boolean> {
+    if (this.#isClosed) return false
     try {
       const pace = (bytes: number) => this.#throttle(bytes)
       await scrubSegment(log, directory.environment, segment, pace, { upgradesGuard: this.#upgradesGuard })
+      return true
     } catch (error) {
-      if (this.#isClosed || !log.isUsable) return
+      if (this.#isClosed || !log.isUsable) return false
       const fields = { event: 'scrub-failed', segment: segment.path, error: String(error) }
       this.#options.logger.limited('scrub', fields, `could not scrub ${segment.path}: ${String(error)}`)
+      return false
     }
   }
 
