@@ -73,6 +73,7 @@ class World {
       isUp: nodeId => this.reachedByOthers.has(nodeId),
       diskShareOf: nodeId => this.disks.get(nodeId),
       inSyncOf: (topic, index) => this.#inSyncOf(topic.partitions[index]!),
+      isCorrupt: () => false,
       change: async decide => this.apply(decide()),
     })
     this.balancer.start()

@@ -71,6 +71,8 @@ export interface BalancerOptions {
   diskShareOf: (nodeId: number) => number | undefined
   /** Returns the brokers whose replicas of a partition are in sync. There are none without a leader. */
   inSyncOf: (topic: TopicImage, index: number) => readonly number[]
+  /** Returns whether a replica of a partition is known to be corrupt. Its move may then wait for long. */
+  isCorrupt: (topic: TopicImage, index: number) => boolean
   /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
   change: (decide: () => readonly MetadataChange[]) => Promise<void>
 }
@@ -215,11 +217,11 @@ export class Balancer {
    * first. A move that cannot go on counts for nothing, so that it holds nothing up.
    */
   #findTraffic(seen: readonly SeenBroker[]): Traffic | undefined {
-    const { isEverywhere, inSyncOf } = this.#options
+    const { isEverywhere, inSyncOf, isCorrupt } = this.#options
     const traffic: Traffic = new Map(seen.flatMap(({ nodeId, isAlive }) => (isAlive ? [[nodeId, 0]] : [])))
     for (const [topic, index] of movingIn(this.#options.metadata)) {
       const image = topic.partitions[index]!
-      const isStuck = image.learners.some(({ nodeId }) => !traffic.has(nodeId))
+      const isStuck = image.learners.some(({ nodeId }) => !traffic.has(nodeId)) || isCorrupt(topic, index)
       if (isEverywhere(topic.name) || isStuck || inSyncOf(topic, index).length === 0) continue
       if (image.placedBy !== PlacedBy.BALANCER) return undefined
       count(traffic, image)

@@ -18,7 +18,7 @@ import type { Quorum } from '../membership/quorum.ts'
 import { VoterChanges } from '../membership/voter-changes.ts'
 import { DRAINED_BROKERS, listOnlyIn, type TopicImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
-import type { Partitions } from '../partitions/partitions.ts'
+import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { FirstLeaders } from './first-leaders.ts'
@@ -109,6 +109,7 @@ export class ReplicaAssignments {
           return load?.totalBytes ? 1 - load.freeBytes / load.totalBytes : undefined
         },
         inSyncOf: (topic, index) => quorum.replicas.leaders.of(topic.topicId, index)?.inSync ?? [],
+        isCorrupt: (topic, index) => quorum.patchPeers.allDamagedIn(logIdentityOf(topic, index)).length > 0,
         change: decide => this.#changeInBackground(decide),
       })
     quorum?.onVotersReady.subscribe((nodeId, frame) => this.#reassignments!.receive(nodeId, frame))

@@ -115,6 +115,13 @@ export class PatchPeers {
     return [...this.#damaged].flatMap(([nodeId, keys]) => (keys.has(key) ? nodeId : []))
   }
 
+  /** Works like `damagedIn`, but includes this broker. */
+  allDamagedIn(group: LogIdentity): readonly number[] {
+    const { nodeId, find } = this.#options
+    const others = this.damagedIn(group)
+    return find(groupKey(group))?.log.damagedSegments.isEmpty === false ? [...others, nodeId] : others
+  }
+
   /** Tells the other brokers which replicas of this one are damaged, unless they know it. */
   announce(groups: readonly LogIdentity[]): void {
     const isKnown = groups.length === this.#own.length && groups.every((one, at) => one === this.#own[at])
