@@ -127,7 +127,15 @@ export class Cluster {
     const disks = quorum && new parts.DiskHealthMonitor({ ...this.#shared, quorum })
     this.diskMonitor = disks
     this.#preferredLeaders =
-      replicas && disks && new parts.PreferredLeaders({ ...this.#shared, replicas, disks, returnMs })
+      replicas &&
+      disks &&
+      new parts.PreferredLeaders({
+        ...this.#shared,
+        replicas,
+        disks,
+        patchPeers: quorum.patchPeers,
+        returnMs,
+      })
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)

@@ -3,13 +3,15 @@
  *
  * While a broker is away, others lead its partitions. Without a return, they would keep this load after the
  * broker is back. Partitions return when a client asks for it, and when their preferred leader has been in
- * sync for some time. A broker that keeps failing thus gets none. Nor does one whose disk is full or slow.
+ * sync for some time. A broker that keeps failing thus gets none. Nor does one whose disk is full or slow,
+ * or whose replica is corrupt.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import { type Clock, pause } from '../../base/clock.ts'
 import type { LeaderClaim } from '../links/leader-table.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import { type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
+import type { PatchPeers } from '../replica/patch-peers.ts'
 import type { Replicas } from '../replica/replicas.ts'
 import type { DiskHealthMonitor } from './disk-health-monitor.ts'
 
@@ -18,6 +20,7 @@ export interface PreferredLeadersOptions {
   metadata: MetadataImage
   replicas: Replicas
   disks: Pick<DiskHealthMonitor, 'mayTakeOver'>
+  patchPeers: Pick<PatchPeers, 'allDamagedIn'>
   clock: Clock
   tasks: BackgroundTasks
   /** Returns how long a preferred leader must be in sync, or null if only clients ask for returns. */
@@ -87,6 +90,9 @@ export class PreferredLeaders {
       .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
       .filter(({ claim, preferred }) => this.#options.disks.mayTakeOver(claim, preferred))
       .filter(({ claim, preferred }) => this.#options.replicas.canServe(claim.group, preferred))
+      .filter(
+        ({ claim, preferred }) => !this.#options.patchPeers.allDamagedIn(claim.group).includes(preferred),
+      )
   }
 
   async #whenLed(batch: readonly { claim: LeaderClaim; preferred: number }[]): Promise<void> {

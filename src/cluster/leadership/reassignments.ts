@@ -98,8 +98,7 @@ export class Reassignments {
     const image = topic.partitions[index]!
     const replica = partitions.findById(topic.topicId, index)?.replica
     if (!replica?.isServing) return undefined
-    const corrupt = [...quorum.patchPeers.damagedIn(replica.identity)]
-    if (!replica.log.damagedSegments.isEmpty) corrupt.push(nodeId)
+    const corrupt = quorum.patchPeers.allDamagedIn(replica.identity)
     const mustVerify = mustVerifyLog(image, nodeId, corrupt.length > 0)
     if (mustVerify) logsToVerify.add(replica.log)
     if (replica.voters.version !== image.votersVersion) return undefined

@@ -10,6 +10,7 @@ import { DamagedPartition, keepBatches, UNCACHED } from '../../../test/support/f
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { readWhole } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
+import { createTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
@@ -347,4 +348,77 @@ test('a deleted segment is restored from its open file although one of its batch
       expect(Array.from(log.damagedSegments, ({ baseOffset }) => baseOffset)).toEqual([30])
     },
     { 'loggerhead.scrub.interval.ms': 1_000 },
+  ))
+
+test('a scrub that could not open a file vouches for nothing', () =>
+  play([1, 2], async cluster => {
+    const partition = new DamagedPartition(cluster, 't')
+    await partition.flip(1, 25)
+    await partition.flip(2, 5)
+    cluster.hosts.get(1)!.disk.fail({ on: 'open', path: /t-0\/0+20\.index/, code: 'EMFILE', times: 1 })
+    await expect(entriesOf(cluster.partitionOn(2))).rejects.toThrow('corrupt')
+    await cluster.pause(60_000)
+    await cluster.reassign('t', [1, 2, 3])
+    await expectWholeOn(cluster, [1, 2, 3])
+  }))
+
+test('a rebuild that had to wait for a broker does not rely on a scrub from before', () =>
+  play([1, 2, 3], async cluster => {
+    const partition = new DamagedPartition(cluster, 't')
+    await partition.flip(2, 25)
+    await cluster.brokers.get(2)!.close()
+    await partition.flip(3, 5)
+    await expect(entriesOf(cluster.partitionOn(3))).rejects.toThrow('corrupt')
+    await cluster.pause(90_000)
+    await partition.flip(1, 25)
+    await cluster.start(2)
+    await cluster.pause(30_000)
+    await expectWholeOn(cluster, [1, 2, 3])
+  }))
+
+test('the leadership does not return to a preferred replica that is corrupt', () =>
+  play(
+    [1, 2, 3],
+    async cluster => {
+      await cluster.brokers.get(3)!.close()
+      await corrupt(cluster, 15)
+      await cluster.until(() => cluster.partitionOn(2).replica.isServing)
+      const { term } = cluster.partitionOn(2).replica
+      await cluster.pause(20_000)
+      expect(cluster.partitionOn(2).replica.term).toBe(term)
+    },
+    { 'leader.imbalance.check.interval.seconds': 1 },
+  ))
+
+test('a leader that has no room for a patch hands over again, if it is elected again', () =>
+  play([1, 2, 3], async cluster => {
+    await cluster.brokers.get(3)!.close()
+    cluster.hosts.get(1)!.disk.fail({ on: 'write', path: '.log.cleaned', code: 'ENOSPC', times: Infinity })
+    await corrupt(cluster, 32)
+    await cluster.until(() => cluster.partitionOn(2).replica.isServing)
+    await cluster.pause(10_000)
+    expect(cluster.partitionOn(1).log.damagedSegments.isEmpty).toBe(false)
+    cluster.partitionOn(2).replica.transferLeadership(1)
+    await cluster.until(() => cluster.partitionOn(1).replica.isServing)
+    await cluster.reassign('t', [1, 2])
+    await cluster.until(() => imageOf(cluster).voters.length === 2)
+  }))
+
+test('a move that waits for a good copy does not keep the balancer from replacing a dead broker', () =>
+  play(
+    [1, 2, 3],
+    async cluster => {
+      await createTopics(cluster.client, [
+        { name: 'u', partitions: 8, replicationFactor: 3, configs: new Map() },
+      ])
+      await cluster.brokers.get(3)!.close()
+      await corrupt(cluster, 15, 15)
+      await cluster.reassign('t', [1, 2])
+      const { metadata } = cluster.brokers.get(1)!.context.cluster
+      await cluster.until(
+        () => metadata.findTopic('u')!.partitions.every(one => !nodesOf(one).includes(3)),
+        120_000,
+      )
+    },
+    { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.delay.ms': 20_000 },
   ))

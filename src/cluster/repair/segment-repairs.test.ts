@@ -220,22 +220,20 @@ test('a compacted replica votes until the others can do without it, and is then 
   }, COMPACTED))
 
 test('a replica that no patch fits is replaced although it leads, and nobody reads', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const partition = await DamagedPartition.create(cluster, END, 20)
-      await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
-      await cluster.pause(1_000)
-      const old = partition.on(1).replica.id
-      await partition.flip(1, 15)
-      await cluster.brokers.get(3)!.close()
-      await partition.consume(END)
-      await cluster.until(() => partition.leader === 1) // it is the preferred one
-      await cluster.pause(5_000)
-      await cluster.start(3)
-      await cluster.until(() => partition.isReplaced(1, old))
-    },
-    { ...COMPACTED, 'leader.imbalance.check.interval.seconds': 1 },
-  ))
+  SimulatedCluster.play(async cluster => {
+    const partition = await DamagedPartition.create(cluster, END, 20)
+    await cluster.until(() => NODES.every(id => partition.on(id).log.cleanedTo >= 20))
+    await cluster.pause(1_000)
+    const old = partition.on(1).replica.id
+    await partition.flip(1, 15)
+    await cluster.brokers.get(3)!.close()
+    await partition.consume(END)
+    await cluster.pause(5_000)
+    partition.on(2).replica.transferLeadership(1)
+    await cluster.until(() => partition.leader === 1)
+    await cluster.start(3)
+    await cluster.until(() => partition.isReplaced(1, old))
+  }, COMPACTED))
 
 test('damage in the metadata log is found and repaired', () =>
   SimulatedCluster.play(

@@ -174,7 +174,11 @@ export class SegmentRepairs {
     if (isDone) {
       this.#repairs.delete(segment)
       log.damagedSegments.delete(segment)
-    } else this.#schedule(repair, backoffMs(repair.attempts++, REPAIR_BACKOFF))
+    } else {
+      // No other voter can be removed until an intact replica leads.
+      if (this.#hasIntactSuccessor(repair)) this.#transferLeadership(repair)
+      this.#schedule(repair, backoffMs(repair.attempts++, REPAIR_BACKOFF))
+    }
     this.#announce()
   }
 
@@ -218,11 +222,10 @@ export class SegmentRepairs {
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
     // Until then, a peer may turn up with the batch, or retention may remove it.
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
-    const isReplaced = obstacle === 'no fit' && isLastResort && !(await this.#mayHaveOnlyGoodCopy(replica))
-    if (isReplaced) this.#options.replace(replica)
-    // A leader cannot leave the voters. Nor can any other voter, until an intact replica leads.
-    if (isReplaced || (obstacle === 'no fit' && this.#hasIntactSuccessor(replica)))
-      this.#transferLeadership(repair)
+    if (obstacle === 'no fit' && isLastResort && !(await this.#mayHaveOnlyGoodCopy(replica))) {
+      this.#options.replace(replica)
+      this.#transferLeadership(repair) // a leader cannot leave the voters
+    }
     return this.#postpone(repair, obstacle)
   }
 
@@ -246,9 +249,10 @@ export class SegmentRepairs {
     return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
   }
 
-  #hasIntactSuccessor({ identity, followers, log }: Replica): boolean {
-    const damaged = this.#options.quorum!.patchPeers.damagedIn(identity)
-    return followers?.inSyncAt(log.committedEnd).some(nodeId => !damaged.includes(nodeId)) ?? false
+  #hasIntactSuccessor(repair: Repair): boolean {
+    const { identity, committedEnd } = repair.log
+    const ready = this.#replicaOf(repair)?.followers?.inSyncAt(committedEnd) ?? []
+    return ready.some(nodeId => !this.#options.quorum!.patchPeers.damagedIn(identity).includes(nodeId))
   }
 
   /** Returns whether all other replicas that run are unverified or damaged at an offset that is good here. */
