@@ -15,8 +15,8 @@
  * - Neighbouring versions differ by at most one voter.
  * - New replicas vote before old ones leave, so the partition never has fewer copies than before or after.
  *   Only a replica that is lost or damaged leaves first. Its broker can then get a new one.
- * - A damaged replica leaves only while a majority of the others is in sync, and no other one is being
- *   filled.
+ * - A damaged replica leaves only while a majority of the others is in sync, they have all that is intact in
+ *   it, and no other one is being filled.
  * - An unwanted voter stays until the leader knows that another copy is intact, even if it is late, damaged
  *   or down. Only one that is lost leaves before.
  * - A replica that no longer votes keeps its copy until the voters have everything. In a log that all
@@ -41,6 +41,8 @@ export interface ReassignmentProgress {
   readonly caughtUp: readonly number[]
   /** Whether a voter that has to leave may have the only intact copy of some batch. */
   readonly isUnverified?: boolean
+  /** Ids of the brokers whose damaged replicas the present voters can refill. The default is all. */
+  readonly dispensable?: readonly number[]
   /**
    * Returns whether a replica no longer takes part, because its disk is lost or it has forgotten something.
    */
@@ -149,11 +151,12 @@ export function mustVerifyLog(image: PartitionImage, leaderId: number, isCorrupt
 function isSpare(
   { voters }: PartitionImage,
   one: ReplicaImage,
-  { leaderId, caughtUp }: ReassignmentProgress,
+  { leaderId, caughtUp, dispensable }: ReassignmentProgress,
 ): boolean {
   const others = voters.filter(other => other !== one)
   return (
     one.nodeId !== leaderId &&
+    (dispensable?.includes(one.nodeId) ?? true) &&
     others.filter(({ nodeId }) => caughtUp.includes(nodeId)).length * 2 > others.length
   )
 }

@@ -308,7 +308,14 @@ test('a report that a leader made under an earlier goal removes no replica', () 
     const { metadata } = cluster.brokers.get(1)!.context.cluster
     const { topicId, partitions } = metadata.findTopic('t')!
     const { votersVersion } = partitions[0]!
-    const report = { topicId, partition: 0, votersVersion, caughtUp: [1, 2, 3], isUnverified: false }
+    const report = {
+      topicId,
+      partition: 0,
+      votersVersion,
+      caughtUp: [1, 2, 3],
+      isUnverified: false,
+      dispensable: [],
+    }
     const stepsFor = (wanted: number[]) =>
       new ReplicaController(metadata, []).advance(1, [{ ...report, wanted }], {
         brokers: [],

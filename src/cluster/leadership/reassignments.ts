@@ -20,6 +20,8 @@ import { VotersReady } from '../links/peer-messages.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import type { MetadataImage, TopicImage } from '../metadata/metadata-image.ts'
 import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
+import type { Replica } from '../replica/replica.ts'
+import { nodeOf } from '../replica/replica-id.ts'
 import { LogVerifier, type LogVerifierOptions } from './log-verifier.ts'
 
 /** A partition whose voters may change, according to its leader. */
@@ -34,12 +36,22 @@ export interface ReassignmentsOptions extends LogVerifierOptions {
   advance: (leaderId: number, ready: readonly ReadyPartition[]) => Promise<void>
 }
 
+/** What the voters of one version have said about their corruption. */
+interface Survey {
+  readonly version: number
+  dispensable: number[]
+  /** When to ask them again. */
+  dueAt: number
+}
+
 const INTERVAL_MS = 100
+const SURVEY_MS = 1_000
 
 export class Reassignments {
   readonly #options: ReassignmentsOptions
   readonly #task: BackgroundTask
   readonly #verifier: LogVerifier
+  readonly #surveys = new WeakMap<Replica, Survey>()
   #isAdvancing = false
 
   constructor(options: ReassignmentsOptions) {
@@ -94,7 +106,7 @@ export class Reassignments {
 
   /** Returns a partition if this broker leads it, and its voters may change. Adds to `logsToVerify`. */
   #findReady(topic: TopicImage, index: number, logsToVerify: Set<PartitionLog>): ReadyPartition | undefined {
-    const { partitions, nodeId, clock, quorum } = this.#options
+    const { partitions, nodeId, clock, quorum, metadata } = this.#options
     const image = topic.partitions[index]!
     const replica = partitions.findById(topic.topicId, index)?.replica
     if (!replica?.isServing) return undefined
@@ -115,7 +127,39 @@ export class Reassignments {
     const caughtUp = replica.followers?.caughtUp(clock.mono()) ?? []
     const { topicId, votersVersion, wanted } = { ...topic, ...image }
     const isUnverified = mustVerify && !this.#verifier.isIntact(replica.log)
-    return { topicId, partition: index, votersVersion, wanted: [...wanted], caughtUp, isUnverified }
+    const isRebuildDue =
+      image.learners.length === 0 && image.voters.some(one => metadata.isDamaged(one, topicId, index))
+    const dispensable = isRebuildDue ? this.#findDispensable(replica, corrupt) : []
+    return {
+      topicId,
+      partition: index,
+      votersVersion,
+      wanted: [...wanted],
+      caughtUp,
+      isUnverified,
+      dispensable,
+    }
+  }
+
+  /**
+   * Returns the brokers whose replicas can be rebuilt from the others. A corrupt replica has checked this before
+   * it asked for its rebuild, but perhaps with a voter that has left since.
+   */
+  #findDispensable(replica: Replica, corrupt: readonly number[]): number[] {
+    const { clock, quorum } = this.#options
+    const { version, members } = replica.voters
+    // An intact replica asks only because its disk is full, and should not wait for a scrub.
+    if (corrupt.length === 0) return members.map(nodeOf).filter(nodeId => quorum.isAlive(nodeId))
+    const last = this.#surveys.get(replica)
+    const survey = last?.version === version ? last : { version, dispensable: [], dueAt: -Infinity }
+    this.#surveys.set(replica, survey)
+    if (clock.mono() >= survey.dueAt) {
+      survey.dueAt = Infinity
+      void quorum.patchPeers
+        .findDispensable(replica)
+        .then(dispensable => Object.assign(survey, { dispensable, dueAt: clock.mono() + SURVEY_MS }))
+    }
+    return survey.dispensable
   }
 
   async #advance(leaderId: number, ready: readonly ReadyPartition[]): Promise<void> {

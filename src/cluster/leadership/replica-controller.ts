@@ -111,7 +111,7 @@ export class ReplicaController {
 
   /** Returns the next steps of reassignments. `ready` is what the leader of the partitions says of them. */
   advance(leaderId: number, ready: readonly ReadyPartition[], place: Placement): MetadataChange[] {
-    return ready.flatMap(({ topicId, partition: index, votersVersion, wanted, caughtUp, isUnverified }) => {
+    return ready.flatMap(({ topicId, partition: index, votersVersion, wanted, ...progress }) => {
       const topic = this.#metadata.findTopicById(topicId)
       const image = topic?.partitions[index]
       // The report is repeated until its leader has heard of the next version. A new goal may keep the
@@ -119,8 +119,7 @@ export class ReplicaController {
       if (image?.votersVersion !== votersVersion || image.wanted.join() !== wanted.join()) return []
       const value = nextReassignmentStep(image, {
         leaderId,
-        caughtUp,
-        isUnverified,
+        ...progress,
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
         keepsObservers: this.#everywhere.includes(topic!.name),

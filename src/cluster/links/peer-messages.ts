@@ -174,6 +174,8 @@ export const VotersReady = definePeerMessage('VotersReady', {
     caughtUp: arrayOf(int32),
     /** Whether the leader has yet to verify or repair its log, before a voter may leave. */
     isUnverified: bool,
+    /** Ids of the brokers whose replicas may be rebuilt, because the other voters have all that they have. */
+    dispensable: arrayOf(int32),
   }),
 })
 

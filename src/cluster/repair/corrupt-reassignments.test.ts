@@ -6,7 +6,7 @@
  */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
-import { DamagedPartition, keepBatches, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
+import { compactTo, DamagedPartition, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { readWhole } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
@@ -38,21 +38,10 @@ const play = (nodeIds: number[], scenario: (cluster: SimulatedCluster) => Promis
         for (const nodeId of nodeIds) cluster.partitionOn(nodeId).log.roll()
       }
       await cluster.pause(1_000)
-      for (const nodeId of nodeIds) await compact(cluster, nodeId)
+      for (const nodeId of nodeIds) await compactTo(cluster, nodeId, KEPT)
       await scenario(cluster)
     },
   )
-
-async function compact(cluster: SimulatedCluster, nodeId: number): Promise<void> {
-  const { log } = cluster.partitionOn(nodeId)
-  for (const segment of log.segments.slice(0, -1)) {
-    const offsets = KEPT.filter(offset => offset >= segment.baseOffset && offset < segment.endOffset!)
-    await keepBatches(cluster, { nodeId, segments: [segment] }, offsets)
-  }
-  log.markCleaned(log.active!.baseOffset)
-  await cluster.brokers.get(nodeId)!.context.directories[0]!.checkpoint()
-  log.dropTail()
-}
 
 /** Corrupts the batch at the first offset on broker 1, and so on. A read then finds each. */
 async function corrupt(cluster: SimulatedCluster, ...offsets: number[]): Promise<void> {
@@ -422,3 +411,16 @@ test('a move that waits for a good copy does not keep the balancer from replacin
     },
     { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.delay.ms': 20_000 },
   ))
+
+test('a rebuild does not rely on a replica that a new goal has dropped while it was refilled', () =>
+  play([1, 2, 3], async cluster => {
+    await corrupt(cluster, 5, 15, 25)
+    await cluster.until(() => imageOf(cluster).learners.length > 0)
+    await cluster.reassign(
+      't',
+      imageOf(cluster).voters.map(({ nodeId }) => nodeId),
+    )
+    await cluster.pause(20_000)
+    await cluster.reassign('t', [1, 2, 4])
+    await expectWholeOn(cluster, [1, 2, 4])
+  }))

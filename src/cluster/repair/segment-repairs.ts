@@ -30,7 +30,7 @@ import {
 } from '../../storage/log/segment-verification.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import type { Quorum } from '../membership/quorum.ts'
-import { damagedRangesOf, type SegmentRange } from '../replica/patch-peers.ts'
+import { otherVotersOf } from '../replica/patch-peers.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 
@@ -222,7 +222,7 @@ export class SegmentRepairs {
     const obstacle = isUncommitted ? 'no fit' : left.obstacle
     // Until then, a peer may turn up with the batch, or retention may remove it.
     const isLastResort = repair.attempts >= QUIET_ATTEMPTS && this.#reachesMajorityOfOthers(replica)
-    if (obstacle === 'no fit' && isLastResort && !(await this.#mayHaveOnlyGoodCopy(replica))) {
+    if (obstacle === 'no fit' && isLastResort && !(await quorum!.patchPeers.mayHaveOnlyGoodCopy(replica))) {
       this.#options.replace(replica)
       this.#transferLeadership(repair) // a leader cannot leave the voters
     }
@@ -253,21 +253,6 @@ export class SegmentRepairs {
     const { identity, committedEnd } = repair.log
     const ready = this.#replicaOf(repair)?.followers?.inSyncAt(committedEnd) ?? []
     return ready.some(nodeId => !this.#options.quorum!.patchPeers.damagedIn(identity).includes(nodeId))
-  }
-
-  /** Returns whether all other replicas that run are unverified or damaged at an offset that is good here. */
-  async #mayHaveOnlyGoodCopy(replica: Replica): Promise<boolean> {
-    const { replicas, patchPeers } = this.#options.quorum!
-    const { identity, log } = replica
-    const others = otherVotersOf(replica).filter(nodeId => replicas.isAlive(nodeId))
-    const answers = await Promise.all(others.map(nodeId => patchPeers.damagedRanges(nodeId, identity)))
-    const theirs = answers.filter(ranges => ranges !== null)
-    if (theirs.length === 0) return true
-    const ours = damagedRangesOf(log)
-    const covers = (ranges: SegmentRange[], at: number) => ranges.some(([from, to]) => from <= at && at < to)
-    // A stretch of such offsets begins where a range of theirs begins, or where one of ours ends.
-    const starts = [...theirs.flat().map(([from]) => from), ...ours.map(([, to]) => to)]
-    return starts.some(at => !covers(ours, at) && theirs.every(ranges => covers(ranges, at)))
   }
 
   #report({ log, segment }: Repair, { position, offset, reason, isApproximate }: SegmentDamage): void {
@@ -303,9 +288,4 @@ export class SegmentRepairs {
       )
     return 'No reachable replica has an intact copy. Nothing is removed, and the broker keeps trying'
   }
-}
-
-/** Returns the ids of the brokers that have the other voters of a replica's group. */
-function otherVotersOf({ id, voters }: Replica): number[] {
-  return voters.members.filter(one => one !== id).map(nodeOf)
 }

@@ -39,7 +39,7 @@ const gapEvidenceMethod = peerMethod<PatchRequest & { readonly endOffset: number
 )
 
 /** The offsets of a segment: its first, and the one after its last. */
-export type SegmentRange = readonly [number, number]
+type SegmentRange = readonly [number, number]
 
 /** Returns null until the broker has read all of its replica. */
 const damagedRangesMethod = peerMethod<ReturnType<typeof groupFields>, SegmentRange[] | null>(
@@ -50,11 +50,30 @@ const damagedRangesMethod = peerMethod<ReturnType<typeof groupFields>, SegmentRa
 )
 
 /** Returns the offsets of the segments in which a log has found damage. */
-export function damagedRangesOf(log: PartitionLog): SegmentRange[] {
+function damagedRangesOf(log: PartitionLog): SegmentRange[] {
   return Array.from(log.damagedSegments, ({ baseOffset, endOffset }) => [
     baseOffset,
     endOffset ?? log.endOffset,
   ])
+}
+
+/** Returns whether all other replicas are unverified (null) or damaged at an offset outside `ours`. */
+function isIrreplaceable(
+  ours: readonly SegmentRange[],
+  answers: readonly (readonly SegmentRange[] | null)[],
+): boolean {
+  const theirs = answers.filter(ranges => ranges !== null)
+  if (theirs.length === 0) return true
+  const covers = (ranges: readonly SegmentRange[], at: number) =>
+    ranges.some(([from, to]) => from <= at && at < to)
+  // A stretch of such offsets begins where a range of theirs begins, or where one of ours ends.
+  const starts = [...theirs.flat().map(([from]) => from), ...ours.map(([, to]) => to)]
+  return starts.some(at => !covers(ours, at) && theirs.every(ranges => covers(ranges, at)))
+}
+
+/** Returns the ids of the brokers that have the other voters of a replica's group. */
+export function otherVotersOf({ id, voters }: Replica): number[] {
+  return voters.members.filter(one => one !== id).map(nodeOf)
 }
 
 export interface PatchPeersOptions {
@@ -97,10 +116,7 @@ export class PatchPeers {
     options.peers.handle(gapEvidenceMethod, ({ offset, endOffset, ...group }) =>
       findGapEvidence(requireLog(group), offset, endOffset),
     )
-    options.peers.handle(damagedRangesMethod, group => {
-      const log = requireLog(group)
-      return this.ensureScrubbed(log) ? damagedRangesOf(log) : null
-    })
+    options.peers.handle(damagedRangesMethod, group => this.#scrubbedRangesOf(requireLog(group)))
   }
 
   /** Whether any other broker has damaged segments. */
@@ -180,9 +196,31 @@ export class PatchPeers {
     )
   }
 
-  /** Asks another broker where its replica is damaged. Null stands for no answer, or an unfinished scrub. */
-  damagedRanges(nodeId: number, group: LogIdentity): Promise<SegmentRange[] | null> {
-    return this.#ask(nodeId, damagedRangesMethod, groupFields(group, -1)).catch(() => null)
+  /** Returns whether this broker's replica may have the only intact copy of some batch. */
+  async mayHaveOnlyGoodCopy(replica: Replica): Promise<boolean> {
+    return isIrreplaceable(damagedRangesOf(replica.log), await this.#askForDamage(replica))
+  }
+
+  /** Returns the brokers of the other voters that have nothing intact which the rest lack. */
+  async findDispensable(replica: Replica): Promise<number[]> {
+    const others = otherVotersOf(replica)
+    const own = this.#scrubbedRangesOf(replica.log)
+    const answers = await this.#askForDamage(replica)
+    return others.filter((_, at) => !isIrreplaceable(answers[at] ?? [], answers.with(at, own)))
+  }
+
+  /** Asks the other voters where they are damaged. Null stands for no answer, or an unfinished scrub. */
+  #askForDamage(replica: Replica): Promise<(SegmentRange[] | null)[]> {
+    const group = groupFields(replica.identity, -1)
+    const ask = (nodeId: number) =>
+      this.#options.links.alive.includes(nodeId)
+        ? this.#ask(nodeId, damagedRangesMethod, group).catch(() => null)
+        : null
+    return Promise.all(otherVotersOf(replica).map(ask))
+  }
+
+  #scrubbedRangesOf(log: PartitionLog): SegmentRange[] | null {
+    return this.ensureScrubbed(log) ? damagedRangesOf(log) : null
   }
 
   async #ask<Input, Output>(
