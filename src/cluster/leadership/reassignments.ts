@@ -142,8 +142,8 @@ export class Reassignments {
   }
 
   /**
-   * Returns the brokers whose replicas can be rebuilt from the others. A corrupt replica has checked this before
-   * it asked for its rebuild, but perhaps with a voter that has left since.
+   * Returns the brokers whose replicas can be rebuilt from the others. A corrupt replica has checked this
+   * before it asked for its rebuild, but perhaps with a voter that has left since.
    */
   #findDispensable(replica: Replica, corrupt: readonly number[]): number[] {
     const { clock, quorum } = this.#options
