@@ -113,7 +113,7 @@ Apache Kafka. Brokers store and report plain numbers, and other Kafka clients mu
 An invalid value stops the broker from starting, with an error that shows the setting, its value, its source and the allowed values. Some wrong
 names do too: a broker that ignored \`LOGGERHEAD_S3_SECRET_KEY\` would serve S3 without a key. These mistakes cause exit code 2 and a suggested correction:
 
-- An unknown name that starts with \`loggerhead.\`, \`LOGGERHEAD_\` or a misspelling of either. This includes renamed and removed settings.
+- An unknown name that starts with \`loggerhead.\`, \`LOGGERHEAD_\` or a misspelling of either.
 - A near miss of one of Kafka's security settings, such as \`authorizer.class\` or \`KAFKA_SSL_CLIENT_AUHT\`, with or without a listener prefix.
 - A security setting that has become part of another value in the file, for example because the previous line ends in a backslash.
 

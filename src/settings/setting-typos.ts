@@ -12,7 +12,6 @@
 import { editDistance, similarNames } from '../base/did-you-mean.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { isComposeVariable, isForeignVariable, variableOf } from './environment.ts'
-import { REMOVED_SETTINGS, RENAMED_SETTINGS } from './former-settings.ts'
 import { jaasUsers } from './jaas-users.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { splitCommaList, type WrittenSetting } from './setting.ts'
@@ -152,10 +151,6 @@ function ownWordsOf(name: string): string[] | undefined {
 
 /** Says what to do about an unknown name with our prefix. The name and this text form a sentence. */
 export function unknownOwnText(name: string, table: SettingsTable, origin = ''): string {
-  const own = [OWN, ...ownWordsOf(name)!].join('.')
-  const renamed = RENAMED_SETTINGS.get(own)
-  if (renamed) return `has been renamed: use ${spelledFor(origin, withListenerOf(name, renamed))}`
-  if (REMOVED_SETTINGS.has(own)) return `has been removed: ${REMOVED_SETTINGS.get(own)}`
   const similar = findSimilarOwn(name, table).map(one => withListenerOf(name, one))
   return `is not a setting${suggestionOf(name, similar, origin) || ': loggerhead config --all lists them'}`
 }

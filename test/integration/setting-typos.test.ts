@@ -5,7 +5,6 @@ import { expect, test } from 'vitest'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
 import { variableOf } from '../../src/settings/environment.ts'
-import { REMOVED_SETTINGS, RENAMED_SETTINGS } from '../../src/settings/former-settings.ts'
 import { ConfigError, type ConfigSources, loadConfig } from '../../src/settings/load.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { listFiles, root } from '../support/harness/source-files.ts'
@@ -95,8 +94,8 @@ test.each([
   ['LOGGERHEAD_XYZZY', 'loggerhead config --all'],
   ['LOGGERHEAD_SSL_CLIENT_AUTH', 'mean KAFKA_SSL_CLIENT_AUTH'],
   ['LOGGERHEAD_S3_SECRET_ACCESS_KEY_FILE', 'put the value itself into LOGGERHEAD_S3_SECRET_ACCESS_KEY'],
-  ['LOGGERHEAD_HTTP_TLS', 'has been renamed: use LOGGERHEAD_HTTP_TLS_ENABLE'],
-  ['LOGGERHEAD_CONSOLE_MODE', 'has been removed: set loggerhead.console.enable=false'],
+  ['LOGGERHEAD_HTTP_TLS', 'did you mean LOGGERHEAD_HTTP_TLS_ENABLE'],
+  ['LOGGERHEAD_CONSOLE_MODE', 'is not a setting'],
   ['LOGERHEAD_S3_SECRET_ACCESS_KEY', 'mean LOGGERHEAD_S3_SECRET_ACCESS_KEY'],
   ['LOGGERHEADCLUSTER_SECRET', 'mean LOGGERHEAD_CLUSTER_SECRET'],
   ['LOGGER_HEAD_USERS', 'mean LOGGERHEAD_USERS'],
@@ -170,14 +169,6 @@ test("MinIO's other variables for a key stop the start if S3 was asked for and h
 test('a variable of the compose files only gets a warning, with the setting that chooses the port', () => {
   const { notices } = loadConfig({ env: { LOGGERHEAD_S3_PORT: '9001' }, table: allSettings() })
   expect(notices).toEqual([{ level: 'warn', text: expect.stringContaining('reads LOGGERHEAD_S3_LISTENERS') }])
-})
-
-test('each former name says what to use, and is no setting any more', () => {
-  for (const [former, present] of RENAMED_SETTINGS) {
-    expect(allSettings().has(present), present).toBe(true)
-    expect(ofFile(`${former}=1`)).toContain(`has been renamed: use ${present}`)
-  }
-  for (const former of REMOVED_SETTINGS.keys()) expect(ofFile(`${former}=1`)).toContain('has been removed')
 })
 
 test('any dropped letter in a security setting stops the start', () => {
@@ -266,7 +257,7 @@ test('a running broker refuses a name with our prefix that it does not know', ()
   SimulatedCluster.playOn({ brokers: 1 }, async ({ client }) => {
     const set = (name: string) =>
       alterConfigs(client, { type: 'broker', name: '' }, [{ operation: 'set', name, value: 'off' }])
-    expect((await set('loggerhead.balance'))?.message).toContain('use loggerhead.balance.mode')
+    expect((await set('loggerhead.balance'))?.message).toContain('did you mean loggerhead.balance.mode')
     expect((await set('loggerhead.balance.mod'))?.message).toContain('did you mean loggerhead.balance.mode')
     expect(await set('plugin.of.kafka')).toBeUndefined()
   }))
