@@ -1,5 +1,6 @@
 /** Compares declared settings with those of a broker, and recognizes changes that can lose records. Pure. */
 import { didYouMean } from '../base/did-you-mean.ts'
+import { BROKER_RETENTION, FINISHED_RETENTION } from '../protocol/queue-topics.ts'
 import { findGroupSetting, groupSettings } from '../settings/group-settings.ts'
 import { splitCommaList } from '../settings/setting.ts'
 import { findTopicSetting, topicSettings } from '../settings/topic-settings.ts'
@@ -46,6 +47,7 @@ const COMPACTS = 'older values of a key are removed sooner'
 const LIMITS: Readonly<Record<string, string>> = {
   'retention.ms': DELETES,
   'retention.bytes': DELETES,
+  [FINISHED_RETENTION]: 'finished jobs beyond the new limit are deleted',
   'local.retention.ms': DELETES_LOCALLY,
   'local.retention.bytes': DELETES_LOCALLY,
   'delete.retention.ms': 'tombstones are removed sooner, so slow consumers can miss deletions',
@@ -68,6 +70,8 @@ export function findRisk(name: string, before: ReadSetting, after: ReadSetting):
     const [value, consequence] = SWITCHES[name]!
     return isSameValue('topic', name, to, value) ? consequence : undefined
   }
+  // The brokers' retention may be lower than any other limit.
+  if (name === FINISHED_RETENTION && Number(to) === BROKER_RETENTION) return LIMITS[name]
   return Object.hasOwn(LIMITS, name) && limitOf(name, after) < limitOf(name, before)
     ? LIMITS[name]
     : undefined

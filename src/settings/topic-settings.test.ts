@@ -48,6 +48,17 @@ test('a setting of the topic takes precedence over the one of the broker', () =>
   expect(rules).toMatchObject({ codec: Compression.gzip, requireKeys: true })
 })
 
+test.each([
+  [{}, '-1', undefined],
+  [{}, '0', 0],
+  [{}, '-2', 604_800_000],
+  [{ 'log.retention.hours': 1 }, '-2', 3_600_000],
+  [{ 'log.retention.hours': -1 }, '-2', undefined],
+])('with the broker settings %o, finished jobs with the limit %s expire after %s ms', (broker, limit, ms) => {
+  const topic = { 'retention.ms': '-1', 'loggerhead.finished.retention.ms': limit }
+  expect(settingsOf(broker, topic).log.finishedRetentionMs).toBe(ms)
+})
+
 test('the level belongs to the compression of the topic', () => {
   const levels = { 'compression.gzip.level': '4', 'compression.zstd.level': '5' }
   const levelOf = (type: string, topic: Record<string, string> = levels) =>

@@ -1,6 +1,6 @@
 /**
- * Defines the 37 topic settings of Kafka 4.4, and adds those of `topics/schema-settings`. Also computes the
- * values that logs and partitions need.
+ * Defines the 37 topic settings of Kafka 4.4, and adds those that Kafka lacks. Also computes the values that
+ * logs and partitions need.
  *
  * If a topic has a value of its own for a setting, that value is used. Otherwise the value of a broker
  * setting is used, or else Kafka's default. Some broker settings exist in several units (`log.retention.ms`,
@@ -13,6 +13,7 @@ import type { PartitionRules } from '../cluster/partitions/partition.ts'
 import { Compression } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
+import { BROKER_RETENTION, FINISHED_RETENTION } from '../protocol/queue-topics.ts'
 import type { LogSettings, TierSettings } from '../storage/log/log-settings.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
@@ -24,9 +25,9 @@ import {
 } from './broker-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
-import { isSchemaSetting, schemaSettings } from './schema-settings.ts'
+import { schemaSettings } from './schema-settings.ts'
 import { boolean, invalidValueText, list, long, type Setting } from './setting.ts'
-import { isSourceSetting, sourceSettings } from './tiering/source-settings.ts'
+import { sourceSettings } from './tiering/source-settings.ts'
 
 export interface TopicSetting<T = unknown> {
   /**
@@ -100,16 +101,27 @@ function topic<T>(broker: keyof BrokerSettings | null, setting: Setting<T>): Top
   return { broker, setting }
 }
 
+const finishedRetention = long(-1, { min: BROKER_RETENTION })
+
+const beyondKafka: Readonly<Record<string, Setting>> = {
+  ...schemaSettings,
+  ...sourceSettings,
+  [ACCEPTED_LOSS]: long(-1, { min: -1 }),
+  [FINISHED_RETENTION]: finishedRetention,
+}
+
+/** Returns whether Apache Kafka lacks a topic setting. DescribeConfigs lists it only if a topic has set it. */
+export function isBeyondKafka(name: string): boolean {
+  return Object.hasOwn(beyondKafka, name)
+}
+
 export function findTopicSetting(name: string): TopicSetting | undefined {
-  if (isSchemaSetting(name)) return topic<unknown>(null, schemaSettings[name])
-  if (isSourceSetting(name)) return topic<unknown>(null, sourceSettings[name])
-  if (name === ACCEPTED_LOSS) return topic(null, long(-1, { min: -1 }))
+  if (isBeyondKafka(name)) return topic(null, beyondKafka[name]!)
   return Object.hasOwn(topicSettings, name) ? topicSettings[name as TopicSettingName] : undefined
 }
 
 /** Topic settings that have an effect, and no default from a broker setting. */
 const ownSettings = [
-  ACCEPTED_LOSS,
   'errors.deadletterqueue.group.enable',
   'follower.replication.throttled.replicas',
   'leader.replication.throttled.replicas',
@@ -120,7 +132,7 @@ const ownSettings = [
 
 /** Returns the reason why a topic setting has no effect. Returns undefined if it has an effect. */
 export function whyIgnored(name: string): SettingsTableEntry['ignored'] {
-  if (ownSettings.includes(name) || isSchemaSetting(name) || isSourceSetting(name)) return undefined
+  if (ownSettings.includes(name) || isBeyondKafka(name)) return undefined
   const broker = findTopicSetting(name)?.broker
   return broker ? settingsTable.get(broker)!.ignored : 'planned'
 }
@@ -227,6 +239,7 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
     syncEveryMs: read('flush.ms'),
     retentionMs: read('retention.ms'),
     retentionBytes: read('retention.bytes'),
+    finishedRetentionMs: finishedRetentionOf(settings, overrides),
     isCompacted,
     isDeleted: read('cleanup.policy').includes('delete'),
     minCompactionLagMs: read('min.compaction.lag.ms'),
@@ -236,6 +249,12 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
     fileDeleteDelayMs: read('file.delete.delay.ms'),
     tier,
   }
+}
+
+function finishedRetentionOf(settings: SettingsReader, overrides: TopicOverrides): number | undefined {
+  const own = finishedRetention.parse(overrides.get(FINISHED_RETENTION) ?? '-1')!.value
+  const ms = own === BROKER_RETENTION ? topicSettingsReader(settings, new Map())('retention.ms') : own
+  return ms >= 0 && ms < Infinity ? ms : undefined
 }
 
 function tierSettingsOf(read: TopicSettingsReader, overrides: TopicOverrides): TierSettings {

@@ -20,6 +20,8 @@ export interface LogSettings {
   syncEveryMs: number
   retentionMs: number
   retentionBytes: number
+  /** The age at which records expire that all share groups have finished. Undefined means never. */
+  finishedRetentionMs?: number | undefined
   isCompacted: boolean
   /** Set for a blob log. Its index decides which records compaction removes, and Kafka's rules do not. */
   isIndexed?: boolean
@@ -74,9 +76,11 @@ export const KEEP_EVERYTHING: LogSettings = { ...DEFAULT_LOG_SETTINGS, isDeleted
 
 /** Returns `own`, changed so that the log deletes nothing that it would keep with `other`. */
 export function withLongestRetention(own: LogSettings, other: LogSettings): LogSettings {
+  const finishedMs = Math.max(own.finishedRetentionMs ?? Infinity, other.finishedRetentionMs ?? Infinity)
   return {
     ...own,
     ...longerRetention(own, other),
+    finishedRetentionMs: finishedMs < Infinity ? finishedMs : undefined,
     isDeleted: own.isDeleted && other.isDeleted,
     isCompacted: own.isCompacted && other.isCompacted,
     minCompactionLagMs: Math.max(own.minCompactionLagMs, other.minCompactionLagMs),
