@@ -262,7 +262,7 @@ export const ESSENTIALS: Readonly<Record<string, Readonly<Record<string, string>
   },
   'Keep data safe': {
     'default.replication.factor':
-      'Use 3 in a cluster. Avoid 2: such a partition requires both replicas, so it is less available than with one.',
+      'Leave it unset, so that a cluster uses up to 3. Avoid 2: such a partition requires both replicas, so it is less available than with one.',
     'min.insync.replicas': 'Use 2 with three replicas, and `acks=all` in producers.',
     'log.flush.interval.messages':
       'Leave it at 1, so that every acknowledged record survives a power loss. See [Durability](#durability).',

@@ -16,6 +16,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { OpenClusterOptions } from '../cluster/open-cluster-options.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import { registeredSettingsOf } from '../settings/agreement.ts'
+import { requireDefaultFactor } from '../settings/default-replication.ts'
 import type { EffectiveSettings } from '../settings/effective-settings.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
@@ -66,7 +67,7 @@ export function controllerOf(config: Config): OpenClusterOptions['controller'] {
   return {
     nodeId: config.nodeId,
     defaultPartitions: config.value('num.partitions'),
-    defaultReplicationFactor: config.value('default.replication.factor'),
+    defaultReplicationFactor: metadata => requireDefaultFactor(config, metadata),
     topicsMax: config.value('loggerhead.topics.max'),
     partitionsMax: config.value('loggerhead.partitions.max'),
     hasShare: user => hasAcls && user !== undefined && !superUsersOf(config).has(`User:${user}`),

@@ -66,6 +66,24 @@ export async function createTopics(
   )
 }
 
+/**
+ * Returns the replication factor for a topic that takes after another one with `original` replicas. The
+ * original may come from a single broker, and a broker may be down now, so the result is at least the default
+ * of the cluster. `name` is the new topic, because the user may have rights on no other.
+ */
+export async function inheritedFactorOf(
+  client: KafkaClient,
+  name: string,
+  original: number,
+): Promise<number> {
+  const probe = { name, partitions: 1, replicationFactor: -1, configs: new Map() }
+  const [created] = await createTopics(client, [probe], { validateOnly: true })
+  const possible = Math.min(original, client.view.brokers.size)
+  // The broker withholds its default while brokers are joining, or if the user may not describe settings.
+  const isWithheld = created!.error ? created!.error.isRetriable : created!.replicationFactor === -1
+  return isWithheld && possible < 3 ? -1 : Math.max(possible, created!.replicationFactor)
+}
+
 /** `isConfirmed` also deletes `_schemas`, and the log of a service that cannot open it. */
 export async function deleteTopics(
   client: KafkaClient,

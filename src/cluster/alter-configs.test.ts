@@ -14,7 +14,7 @@ function open() {
   const settings = {
     nodeId: 1,
     defaultPartitions: 1,
-    defaultReplicationFactor: 1,
+    defaultReplicationFactor: () => 1,
     topicsMax: 100,
     partitionsMax: 1_000,
   }

@@ -19,6 +19,7 @@ import {
   type SettingValueOf,
   synonymsOf,
 } from './broker-settings.ts'
+import { DEFAULT_FACTOR } from './default-replication.ts'
 import { type EffectiveSettings, findDynamicValue } from './effective-settings.ts'
 import type { Config } from './load.ts'
 import { inMs } from './topic-settings.ts'
@@ -29,6 +30,7 @@ type Texts = ReadonlyMap<string, string>
 /** Brokers that were given the same values. Usually these are all brokers. */
 interface Variant {
   readonly settings: SettingsReader
+  readonly given: Pick<Texts, 'has'>
   readonly nodeIds: Set<number>
 }
 
@@ -36,7 +38,9 @@ interface Variant {
 export function registeredSettingsOf({ table, given }: Config): { name: string; value: string }[] {
   return [...table.values()].flatMap(({ name, setting }) => {
     const value = given.get(name)?.text
-    return setting.mustAgree && value !== undefined && value !== setting.default ? { name, value } : []
+    // A replication factor of 1 is a choice. Without one, the factor depends on the cluster.
+    const isDefault = value === setting.default && name !== DEFAULT_FACTOR
+    return setting.mustAgree && value !== undefined && !isDefault ? { name, value } : []
   })
 }
 
@@ -84,15 +88,17 @@ export class SettingsAgreement {
 
   #findDifferences(): string[] {
     if (this.all.length === 1) return []
-    const { table, nodeId } = this.#own.config
+    const { table, nodeId, given } = this.#own.config
     const own = this.#metadata.brokers.has(nodeId)
-      ? [{ settings: this.#own, nodeIds: new Set([nodeId]) }]
+      ? [{ settings: this.#own, given, nodeIds: new Set([nodeId]) }]
       : []
     const variants = [...own, ...this.#variants.values()]
     return [...table.values()].flatMap(({ name, setting }) => {
       if (!setting.mustAgree || synonymsOf(name)[0] !== name) return []
+      // A broker without a replication factor of its own follows the others.
+      const compared = name === DEFAULT_FACTOR ? variants.filter(one => one.given.has(name)) : variants
       // Health needs no login, so it must not show users or addresses.
-      return describeDifference(name, variants, setting.type !== 'STRING' && setting.type !== 'LIST') ?? []
+      return describeDifference(name, compared, setting.type !== 'STRING' && setting.type !== 'LIST') ?? []
     })
   }
 
@@ -115,7 +121,8 @@ export class SettingsAgreement {
       if (nodeIds.delete(nodeId) && nodeIds.size === 0) hasChanged = this.#variants.delete(oldKey)
     if (registered && !this.#variants.has(key)) {
       const given = withPresentNames(new Map(registered.map(({ name, value }) => [name, value])))
-      this.#variants.set(key, { settings: readerOf(this.#own, given, new Map(changed)), nodeIds: new Set() })
+      const settings = readerOf(this.#own, given, new Map(changed))
+      this.#variants.set(key, { settings, given, nodeIds: new Set() })
       hasChanged = true
     }
     this.#variants.get(key)?.nodeIds.add(nodeId)

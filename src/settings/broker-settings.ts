@@ -120,7 +120,9 @@ export const kafkaSettings = {
   }),
   'default.replication.factor': int(1, {
     mustAgree: true,
-    doc: 'Replication factor of topics that are created automatically or without an explicit factor (-1).',
+    doc:
+      'Replication factor of topics that are created automatically or without an explicit factor (-1). If ' +
+      'no broker sets it, a cluster uses 3 (or its number of nodes, if smaller).',
   }),
   'delete.topic.enable': boolean(true, { mustAgree: true, doc: 'Whether clients can delete topics.' }),
   'fetch.max.bytes': int(57_671_680, {

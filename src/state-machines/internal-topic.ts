@@ -47,7 +47,7 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
   readonly need?: string
   /**
    * Returns the shape of the topic, when it is first needed. `hosts` is the number of machines with brokers.
-   * Without this, the name is only reserved.
+   * `brokers` includes those that have yet to join a new cluster. Without this, the name is only reserved.
    */
   create?(config: Config, hosts: number, brokers: number): TopicShape
   /**

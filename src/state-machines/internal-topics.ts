@@ -11,6 +11,7 @@ import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
+import { brokerCountOf, hostCountOf } from '../settings/default-replication.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 import { configsOf, findInternalTopic, type InternalTopicTable } from './internal-topic-table.ts'
@@ -166,9 +167,7 @@ export class InternalTopics {
   #shapeOf(topic: InternalTopic): Partial<RequestedTopic> {
     const { config, cluster } = this.#options
     if (!topic.create) return {}
-    const { brokers } = cluster.metadata
-    const hosts = new Set(Array.from(brokers, ([nodeId, { host }]) => host || nodeId))
-    const sizes = cluster.hasOthers ? ([hosts.size, brokers.size] as const) : ([1, 1] as const)
+    const sizes = [hostCountOf(config, cluster.metadata), brokerCountOf(config, cluster.metadata)] as const
     const { partitions, replicationFactor = -1 } = topic.create(config, ...sizes)
     return {
       partitions,

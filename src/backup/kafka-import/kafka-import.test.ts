@@ -119,7 +119,7 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
       controller: {
         nodeId: 1,
         defaultPartitions: 1,
-        defaultReplicationFactor: 1,
+        defaultReplicationFactor: () => 1,
         topicsMax: 100,
         partitionsMax: 100,
       },

@@ -9,6 +9,7 @@
  * - v7: the response contains the topic's id.
  */
 
+import { pause } from '../../base/clock.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -18,6 +19,7 @@ import {
 } from '../../protocol/messages/create-topics.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
+import { awaitsBrokers } from '../../settings/default-replication.ts'
 import { type DescribedConfig, describeTopicConfigs } from '../../settings/describe.ts'
 import type { RequestedTopic } from '../../state-machines/topic-admin.ts'
 import { checkNewPartitions } from '../admin/partition-count.ts'
@@ -57,6 +59,7 @@ export const createTopics = handler(CreateTopics, {
       limitHits.recordError(excess)
       return { topics: request.topics.map(({ name }) => refused(name, excess)) }
     }
+    if (wanted.some(usesDefaultFactor)) await waitForBrokers(request.timeoutMs, context)
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
     const owner = ownerOf(context.session.user)
     const created = await topicCreation.create(
@@ -87,6 +90,23 @@ const ENTRIES_PER_TOPIC = 8
 
 /** The first version of CreateTopics whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_SINCE = 6
+
+const JOIN_WAIT_MS = 5_000
+const JOIN_POLL_MS = 50
+
+function usesDefaultFactor({ replicationFactor, assignments }: CreatableTopic): boolean {
+  return replicationFactor === -1 && assignments.length === 0
+}
+
+/**
+ * Gives the brokers of a new cluster time to join. A script creates its topics as soon as the first broker is
+ * ready, and few admin clients try again. The brokers' own requests are repeated.
+ */
+async function waitForBrokers(timeoutMs: number, { broker, session }: HandlerContext): Promise<void> {
+  const { clock, config, cluster } = broker
+  const deadline = clock.mono() + (session.isInternal ? 0 : Math.min(timeoutMs / 2, JOIN_WAIT_MS))
+  while (awaitsBrokers(config, cluster.metadata) && clock.mono() < deadline) await pause(clock, JOIN_POLL_MS)
+}
 
 function newPartitionsOf(
   { name, numPartitions, assignments }: CreatableTopic,

@@ -7,6 +7,7 @@ import {
   type DescribeConfigsResource,
   type DescribeConfigsResult,
 } from '../../protocol/messages/describe-configs.ts'
+import { DEFAULT_FACTOR, defaultFactorOf } from '../../settings/default-replication.ts'
 import {
   type DescribedConfig,
   describeBrokerConfigs,
@@ -87,7 +88,7 @@ function configsOf(type: number, name: string, broker: BrokerContext): Described
     case ConfigResourceCode.BROKER:
       if (name === '') return describeClusterConfigs(settings)
       requireThisNode(name, cluster.nodeId, ' or empty string,')
-      return describeBrokerConfigs(settings)
+      return describeBrokerConfigs(settings).map(one => withFactorInEffect(one, broker))
     case ConfigResourceCode.BROKER_LOGGER:
       requireName(name, 'Broker id must not be empty')
       requireThisNode(name, cluster.nodeId, '')
@@ -114,4 +115,11 @@ function requireThisNode(name: string, nodeId: number, alternative: string): voi
     'INVALID_REQUEST',
     `Unexpected broker id, expected ${nodeId}${alternative} but received ${name}`,
   )
+}
+
+/** The default depends on the cluster. Tools such as ksqlDB read it, and create their topics with it. */
+function withFactorInEffect(described: DescribedConfig, { config, cluster }: BrokerContext): DescribedConfig {
+  if (described.name !== DEFAULT_FACTOR || config.isGiven(DEFAULT_FACTOR)) return described
+  const value = String(defaultFactorOf(config, cluster.metadata))
+  return { ...described, value, synonyms: described.synonyms.map(one => ({ ...one, value })) }
 }

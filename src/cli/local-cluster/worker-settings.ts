@@ -105,6 +105,7 @@ export function dependentWorkerSettings(
   // Several copies on one host would cost disk and time, and fail together.
   const alone = {
     'loggerhead.cluster.id': clusterId,
+    'default.replication.factor': 1,
     'offsets.topic.replication.factor': 1,
     'transaction.state.log.replication.factor': 1,
   }

@@ -19,7 +19,7 @@ import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
 import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { findOffsets, OffsetSpec } from '../../client/offsets.ts'
-import { createTopics, waitForMetadata } from '../../client/topics.ts'
+import { createTopics, inheritedFactorOf, waitForMetadata } from '../../client/topics.ts'
 import {
   isTiered,
   MOUNT_SOURCE,
@@ -211,7 +211,7 @@ async function createTopic(
     configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(topic.oldName ?? name, topicId).slice(0, -1)}`)
   }
   const replicationFactor =
-    options.replicationFactor ?? Math.min(topic.replicationFactor, client.view.brokers.size)
+    options.replicationFactor ?? (await inheritedFactorOf(client, name, topic.replicationFactor))
   const [created] = await createTopics(client, [{ name, partitions, replicationFactor, configs }])
   if (created!.error) {
     report.problems.push(`${name} could not be created: ${created!.error.message}`)

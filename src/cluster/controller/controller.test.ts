@@ -8,7 +8,7 @@ import { reassign, replaceLost } from './reassignment.ts'
 const settings = {
   nodeId: 1,
   defaultPartitions: 1,
-  defaultReplicationFactor: 3,
+  defaultReplicationFactor: () => 3,
   topicsMax: 10,
   partitionsMax: 10,
 }

@@ -65,7 +65,8 @@ export interface TopicPartitionReplica {
 export interface ControllerSettings {
   nodeId: number
   defaultPartitions: number
-  defaultReplicationFactor: number
+  /** Returns the factor of a topic that states none. Throws if such a topic cannot be created yet. */
+  defaultReplicationFactor: (metadata: MetadataImage) => number
   topicsMax: number
   partitionsMax: number
   /** Returns whether a user gets only a share of these two limits. */
@@ -310,7 +311,8 @@ export class Controller {
         'INVALID_PARTITIONS',
         'Number of partitions was set to an invalid non-positive value.',
       )
-    const factor = topic.replicationFactor === -1 ? defaultReplicationFactor : topic.replicationFactor
+    const factor =
+      topic.replicationFactor === -1 ? defaultReplicationFactor(this.#metadata) : topic.replicationFactor
     if (factor < 1) {
       throw new KafkaError(
         'INVALID_REPLICATION_FACTOR',

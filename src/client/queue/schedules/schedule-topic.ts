@@ -10,7 +10,7 @@ import type { KnownTopic } from '../../cluster-view.ts'
 import type { KafkaClient } from '../../kafka-client.ts'
 import { partitionOfKey } from '../../murmur2.ts'
 import { requireNamedTopic } from '../../share/share-start.ts'
-import { createTopics, waitForMetadata } from '../../topics.ts'
+import { createTopics, inheritedFactorOf, waitForMetadata } from '../../topics.ts'
 
 export const SCHEDULE_PARTITIONS = [0, 1, 2, 3] as const
 
@@ -60,17 +60,15 @@ export async function ensureScheduleTopic(client: KafkaClient, queue: string): P
 async function createScheduleTopic(client: KafkaClient, queue: string): Promise<void> {
   const name = scheduleTopicOf(queue)
   await requireNamedTopic(client, queue, true)
-  const topic = {
-    name,
-    partitions: SCHEDULE_PARTITIONS.length,
-    // During a reassignment, a partition has more replicas than usual.
-    replicationFactor: Math.min(...client.view.topics.get(queue)!.partitions.map(p => p.replicas.length)),
-  }
+  // During a reassignment, a partition has more replicas than usual.
+  const ofQueue = Math.min(...client.view.topics.get(queue)!.partitions.map(p => p.replicas.length))
   try {
     await client.retry(async () => {
       await client.refresh([]) // the controller may have changed
       const configs = new Map([...(await readInherited(client, queue)), ...Object.entries(SETTINGS)])
-      const { error } = (await createTopics(client, [{ ...topic, configs }]))[0]!
+      const replicationFactor = Math.max(ofQueue, await inheritedFactorOf(client, name, ofQueue))
+      const topic = { name, partitions: SCHEDULE_PARTITIONS.length, replicationFactor, configs }
+      const { error } = (await createTopics(client, [topic]))[0]!
       if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
     })
   } catch (error) {
