@@ -1,7 +1,9 @@
+import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
 import { startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 
+const ADD_YES = 'nothing was changed; add --yes to proceed without confirmation'
 const config = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
@@ -11,7 +13,7 @@ test.each([
   ['topic', 'topic create NAME', 'topic delete -r test-.*'],
   ['group', 'group seek NAME --to end --topics orders', 'group delete -r test-.*'],
   ['acl', 'acl create --allow-principal NAME --operation read --topic t', 'acl delete --topic t'],
-])('deleting by pattern shows every %s and asks, but only on a terminal', async (kind, create, remove) => {
+])('deleting by pattern shows every %s and asks', async (kind, create, remove) => {
   const { broker } = await startLiveBroker({ config, topics: ['orders'] })
   const cli = (line: string, typed?: string) =>
     runCommand([...line.split(' '), '-b', broker.address], {
@@ -29,12 +31,20 @@ test.each([
   expect((await cli(remove, 'y\n')).code).toBe(0)
   expect(await left()).toEqual([])
 
-  for (const unasked of [() => cli(`${remove} --yes`, 'n\n'), () => cli(remove)]) {
-    await cli(create.replace('NAME', 'test-3'))
-    const { code, lines, notes } = await unasked()
-    expect([code, named(lines), notes]).toEqual([0, ['test-3'], []])
-    expect(await left()).toEqual([])
-  }
+  await cli(create.replace('NAME', 'test-3'))
+  const scripted = await cli(remove)
+  expect([scripted.code, named(scripted.notes), scripted.notes.at(-1)]).toEqual([1, ['test-3'], ADD_YES])
+  const { code, lines, notes } = await cli(`${remove} --yes`)
+  expect([code, named(lines), notes]).toEqual([0, ['test-3'], []])
+  expect(await left()).toEqual([])
+})
+
+test('the input of a script is neither an answer nor waited for', async () => {
+  const { broker } = await startLiveBroker({ topics: ['test-1'] })
+  for (const input of [new PassThrough(), new PassThrough().end('y\n')])
+    expect(
+      await runCommand(['topic', 'delete', '-r', 'test-.*', '-b', broker.address], { input }),
+    ).toMatchObject({ code: 1, notes: ['TOPIC', 'test-1', ADD_YES] })
 })
 
 test('an expression matches whole names, and internal topics only if it contains __ itself', async () => {

@@ -2,12 +2,15 @@
 import type { Command } from 'commander'
 import { printOutcomes } from './output/outcomes.ts'
 import { tableLines } from './output/table.ts'
-import { type CommandRun, linesOf } from './terminal.ts'
+import { type CommandRun, linesOf, type Terminal } from './terminal.ts'
 
 /**
  * Shows `notes` and a question, and returns whether the answer is yes. Any other answer means that nothing
  * changes: the exit code is then 1. With `yes`, the user has agreed on the command line, and nothing is
  * shown.
+ *
+ * A script must pass `yes`. Its input is not read, because that may be a pipe that never ends, or the list
+ * over which it loops.
  */
 export async function isConfirmed(
   { terminal, options }: CommandRun<{ readonly yes?: boolean }>,
@@ -16,23 +19,19 @@ export async function isConfirmed(
 ): Promise<boolean> {
   if (options.yes) return true
   for (const line of notes) terminal.note(line)
-  terminal.progress(`${question} [y/N] `)
-  for await (const line of linesOf(terminal.input)) {
-    terminal.closeInput()
-    if (/^\s*y(es)?\s*$/i.test(line)) return true
-    break
-  }
+  if (terminal.isTyped && (await answersYes(terminal, question))) return true
   terminal.note(`nothing was changed${terminal.isTyped ? '' : '; add --yes to proceed without confirmation'}`)
   terminal.exit(1)
   return false
 }
 
-/**
- * Returns whether the user is to be asked before the matches of a pattern are deleted. A script is not asked,
- * because its input is not a terminal.
- */
-export function asksAboutMatches({ terminal, options }: CommandRun<{ readonly yes?: boolean }>): boolean {
-  return terminal.isTyped && !options.yes
+async function answersYes(terminal: Terminal, question: string): Promise<boolean> {
+  terminal.progress(`${question} [y/N] `)
+  for await (const line of linesOf(terminal.input)) {
+    terminal.closeInput()
+    return /^\s*y(es)?\s*$/i.test(line)
+  }
+  return false
 }
 
 /** The options of a command that deletes things by their names. */
@@ -46,7 +45,7 @@ export function withDeleteOptions(command: Command): Command {
   return command
     .option(
       '-r, --regex',
-      'treat the names as regular expressions; on a terminal, shows the matches and asks for confirmation',
+      'treat the names as regular expressions; shows the matches and asks for confirmation',
     )
     .option('-d, --dry', 'only show what would be deleted')
     .option('--yes', 'skip the confirmation prompt')
@@ -66,7 +65,7 @@ export async function mayDeleteNames(
     await printOutcomes(run, outcomes, { kind, done: 'would be deleted' })
     return false
   }
-  if (!run.options.regex || !asksAboutMatches(run)) return true
+  if (!run.options.regex) return true
   const matches = tableLines(
     [kind.toUpperCase()],
     names.map(name => [name]),

@@ -17,7 +17,7 @@ async function start(options: ClusterOptions) {
   const cluster = await createCluster(options)
   onTestFinished(() => cluster.close())
   const cli = (line: string) =>
-    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input: 'y\n' })
+    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input: 'y\n', isTyped: true })
   /** Runs the command that a warning recommends. */
   const follow = async (warning: string) => expect(await cli(commandIn(warning)!)).toMatchObject({ code: 0 })
   return { cluster, cli, follow }

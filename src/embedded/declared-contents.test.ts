@@ -54,7 +54,8 @@ test.for([
   for (const keepClients of [true, false]) {
     await broker.produce('orders', { value: 'tea' })
     await broker.deleteTopic('other')
-    if (!keepClients) for (const line of ['user delete app', 'acl delete --all']) await command(broker, line)
+    if (!keepClients)
+      for (const line of ['user delete app', 'acl delete --all --yes']) await command(broker, line)
     await broker.reset({ keepClients })
     expect((await check()).lines).toEqual(['the cluster matches the file'])
     expect(await broker.records('orders')).toEqual([])
@@ -67,7 +68,8 @@ test('a later start creates missing topics, but changes none and brings back no 
   const options = { dataDir: await temporaryFolder(), dev: true, users, config }
   const first = await createBroker({ ...options, apply: { ...ACCESS, topics: { a: { partitions: 1 } } } })
   expect(await differences(first, ACCESS)).toEqual([])
-  for (const line of ['user delete app', 'acl delete --all', 'topic delete a']) await command(first, line)
+  for (const line of ['user delete app', 'acl delete --all --yes', 'topic delete a'])
+    await command(first, line)
   await first.createTopic('b')
   await first.close()
 
@@ -87,7 +89,7 @@ test.each([
 ])('a cluster without users is not new if it %s', async (_, earlier) => {
   const options = { dataDir: await temporaryFolder(), config: { ...config, 'super.users': 'User:ANONYMOUS' } }
   const first = await createBroker({ ...options, ...earlier })
-  expect((await runCommand(['acl', 'delete', '--all'], { env: first.env })).code).toBe(0)
+  expect((await runCommand(['acl', 'delete', '--all', '--yes'], { env: first.env })).code).toBe(0)
   await first.close()
   await using second = await createBroker({ ...options, apply: ACCESS })
   expect((await runCommand(['acl', 'list', '--json'], { env: second.env })).lines).toEqual(['[]'])

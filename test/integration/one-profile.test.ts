@@ -25,8 +25,8 @@ const SCRIPT = `
   kv role add readers | kv role grant-permission readers read a | kv role get readers | kv role list
   kv user add bob:pw | kv user grant-role bob readers | kv user get bob --detail | kv user list | kv auth status
   kv mirror create m --prefix a --topic keys | kv mirror list | kv mirror describe m | kv mirror delete m
-  volume create v --size 1M | volume list | volume describe v | volume snapshot v s | volume delete v
-  files create f | files list | files mount-command f | files delete f
+  volume create v --size 1M | volume list | volume describe v | volume snapshot v s | volume delete v --yes
+  files create f | files list | files mount-command f | files delete f --yes
   s3 key create --owner bob | s3 key list | user create carol | user list | user delete carol
   acl create --allow-principal bob --operation read --topic orders | acl list
   quota set --name client-id=a producer_byte_rate=1000000 | quota get | config get topic orders | transaction list

@@ -33,9 +33,9 @@ test('creates, lists and deletes access rules', async () => {
   expect(await lines('list --deny-principal *')).toEqual([denial])
   expect(await lines('list --topic orders --resource-pattern-type match')).toHaveLength(3)
   expect(await lines('delete --operation all --dry')).toEqual([denial])
-  expect(await lines('delete --topic orders')).toHaveLength(2)
+  expect(await lines('delete --topic orders --yes')).toHaveLength(2)
   expect(await lines('list')).toEqual([denial])
-  expect(JSON.parse((await acl('delete --all --json')).lines[0]!)).toEqual([
+  expect(JSON.parse((await acl('delete --all --yes --json')).lines[0]!)).toEqual([
     {
       ...{ principal: 'User:*', host: '::1', resourceType: 'topic', resourceName: 'o' },
       ...{ patternType: 'prefixed', operation: 'all', permission: 'deny' },

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { createAcls, deleteAcls, findAcls } from '../../client/admin/acls.ts'
 import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
-import { asksAboutMatches, isConfirmed } from '../confirm.ts'
+import { isConfirmed } from '../confirm.ts'
 import { withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
@@ -42,7 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
   withSelection(list).action((options: AclOptions) => listRules({ terminal, options }))
   const remove = acl
     .command('delete')
-    .description('delete the ACLs that match the options; asks for confirmation on a terminal')
+    .description('delete the ACLs that match the options; asks for confirmation')
     .option('--all', 'delete all ACLs')
     .option('-d, --dry', 'show the matching ACLs without deleting them')
     .option('--yes', 'skip the confirmation prompt')
@@ -102,7 +102,7 @@ async function removeRules(run: CommandRun<DeleteOptions>): Promise<void> {
     throw new UsageError('acl delete requires a filter option, or --all')
   await withClient(run, async client => {
     if (options.dry) return printRules(run, await findAcls(client, filters))
-    if (!asksAboutMatches(run)) return printRules(run, await deleteAcls(client, filters))
+    if (options.yes) return printRules(run, await deleteAcls(client, filters))
     const shown = await findAcls(client, filters)
     if (shown.length === 0) return printRules(run, [])
     const question = shown.length === 1 ? 'Delete this ACL?' : `Delete these ${shown.length} ACLs?`

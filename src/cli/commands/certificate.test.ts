@@ -57,8 +57,9 @@ test('other commands trust the printed authorities, before and after a rotation'
   expect(await text('rotate')).toContain('2. loggerhead certificate rotate --switch')
   const both = await text('authority')
   expect(await cli('rotate --switch', { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1, lines: [] })
+  expect(await cli('rotate --switch')).toMatchObject({ code: 1, lines: [] })
   expect(await connectWith(first)).toBe('')
-  expect(await text('rotate --switch')).toContain('After 25 hours, configure all clients to trust only')
+  expect(await text('rotate --switch --yes')).toContain('After 25 hours, configure all clients to trust only')
   expect([await connectWith(first), await connectWith(both)]).toEqual([
     expect.stringContaining('--tls-ca'),
     '',

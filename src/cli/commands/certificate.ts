@@ -93,7 +93,7 @@ export function register(program: Command, terminal: Terminal): void {
     .description("print the fingerprint of the CA; run this on a broker's host")
     .action((options: Options) => printFingerprint({ terminal, options }))
   add('rotate', 'start a rotation of the cluster CA', rotate)
-    .option('--switch', 'start signing with the next CA; asks for confirmation on a terminal')
+    .option('--switch', 'start signing with the next CA; asks for confirmation')
     .option('--yes', 'skip the confirmation prompt')
 }
 
@@ -201,7 +201,7 @@ async function printFingerprint(run: CommandRun<Options>): Promise<void> {
 async function rotate(run: Run): Promise<void> {
   const { api, terminal, options } = run
   const loss = 'clients that trust only the current CA will be unable to connect'
-  if (options.switch && terminal.isTyped && !(await isConfirmed(run, [loss], 'Switch?'))) return
+  if (options.switch && !(await isConfirmed(run, [loss], 'Switch?'))) return
   const path = `${PATH}/${options.switch ? 'switch' : 'rotate'}`
   const { authorities, waitsForSwitch } = await api.read(Report, 'POST', path)
   const steps = [

@@ -57,10 +57,11 @@ test('a volume is created, changed, rolled back and deleted', async () => {
   expect(await run('volume release db')).toEqual(['volume db no longer has fenced holders'])
   expect(await run('volume release db --force')).toEqual(['volume db no longer has a holder'])
   for (const name of ['one', 'two', 'three']) await run(`volume snapshot db ${name}`)
-  await run('volume delete-snapshot db one')
+  await run('volume delete-snapshot db one --yes')
   for (const line of ['rollback db two', 'delete-snapshot db two', 'delete db'])
-    expect(await cli(`volume ${line}`, { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1, lines: [] })
-  expect(await run('volume rollback db two')).toEqual([
+    for (const options of [{ isTyped: true, input: 'n\n' }, {}])
+      expect(await cli(`volume ${line}`, options)).toMatchObject({ code: 1, lines: [] })
+  expect(await run('volume rollback db two --yes')).toEqual([
     'volume db was rolled back to two',
     'snapshot three was deleted',
   ])
@@ -87,7 +88,8 @@ test('a file system gets a quota and an address list, and prints its mount comma
   await run('files resize up none')
   expect((await run('files list'))[1]).toMatch(/^up - 0 B 1 /)
   expect((await run('files mount-command up'))[0]).toMatch(/,port=(\d+),mountport=\1,nolock localhost:\/up /)
-  expect(await run('files delete up')).toEqual(['file system up was deleted'])
+  expect(await cli('files delete up')).toMatchObject({ code: 1, lines: [] })
+  expect(await run('files delete up --yes')).toEqual(['file system up was deleted'])
 })
 
 test('create warns when the volumes exceed half of the disk', async () => {
@@ -109,7 +111,7 @@ test('errors name the value and the remedy, and leave no volume', async () => {
     ['create a --size 1M --allow ::1:root', 1, 'root does not apply'],
     ['resize db 4K', 1, 'cannot shrink'],
     ['allow db', 2, '--allow'],
-    ['rollback db never', 1, 'there is no snapshot never'],
+    ['rollback db never --yes', 1, 'there is no snapshot never'],
     ['describe other', 1, 'there is no volume other'],
     ['list --http-url http://127.0.0.1:1', 1, 'loggerhead.http.enable'],
   ] as const)

@@ -73,7 +73,7 @@ export interface ExportCommandRun {
   print(result: unknown, ...lines: string[]): Promise<void>
   /** Runs a change, and prints what is `done`. */
   change(command: string, input: object, done: string): Promise<void>
-  /** Returns whether a loss is accepted. Only a person is asked. */
+  /** Returns whether a loss is accepted. */
   accepts(loss: string, question: string): Promise<boolean>
 }
 
@@ -116,7 +116,7 @@ export function commandsFor(parent: Command, kind: ExportCommandKind, terminal: 
     withRules(add('allow', `replace the list of addresses that may access a ${noun}`, allow))
   }
   const addDelete = () =>
-    add('delete', `delete a ${noun} and all its data; asks for confirmation on a terminal`, async run => {
+    add('delete', `delete a ${noun} and all its data; asks for confirmation`, async run => {
       if (!(await run.accepts(`the data of ${run.name} cannot be restored`, `Delete the ${noun}?`))) return
       await run.send('DELETE')
       await run.print({ name: run.name }, `${noun} ${run.name} was deleted`)
@@ -149,8 +149,7 @@ function runOf(
     describe: () => read(ExportView, 'GET', ''),
     change: async (change, input, done) =>
       print(await send('POST', change, input), `${noun} ${name} ${done}`),
-    accepts: async (loss, question) =>
-      !terminal.isTyped || isConfirmed({ terminal, options }, [loss], question),
+    accepts: (loss, question) => isConfirmed({ terminal, options }, [loss], question),
   }
 }
 

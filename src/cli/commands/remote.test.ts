@@ -12,7 +12,7 @@ import { nodeWorld } from '../../base/node/node-world.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { describeFile } from '../dump/file-dump.ts'
 
-const cli = (line: string, input = '') => runCommand(line.split(' '), { input })
+const cli = (line: string, input = '') => runCommand(line.split(' '), { input, isTyped: input !== '' })
 
 /** Starts a broker whose store has two pieces of orders-0: `a b`, and `aborted (marker) c`. */
 async function start(settings = {}) {

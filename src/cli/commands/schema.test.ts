@@ -88,13 +88,14 @@ describe('loggerhead schema', { tags: 'system' }, () => {
       'a 1 1 AVRO false',
       'a 2 2 AVRO true',
     ])
-    expect(await cli('schema delete ../b --permanent', { isTyped: true, input: 'n\n' })).toMatchObject({
-      code: 1,
-    })
+    for (const options of [{ isTyped: true, input: 'n\n' }, {}])
+      expect(await cli('schema delete ../b --permanent', options)).toMatchObject({
+        code: 1,
+      })
     expect(
       await run(
-        'schema delete ../b --permanent',
-        'schema delete a --permanent',
+        'schema delete ../b --permanent --yes',
+        'schema delete a --permanent --yes',
         'schema list --deleted --json',
       ),
     ).toEqual(['[]'])
@@ -205,7 +206,7 @@ describe('loggerhead schema', { tags: 'system' }, () => {
       ],
       ...[
         'schema create gone ./id.json',
-        'schema delete gone --permanent',
+        'schema delete gone --permanent --yes',
         'schema create :.lab:a ./old/shop/item.proto',
       ],
       ...['schema create key ./id.json', 'schema delete list', 'schema delete z 2', 'schema config z FULL'],

@@ -65,7 +65,7 @@ export function register(program: Command, terminal: Terminal): void {
     command
       .argument('<subject>', 'the subject')
       .argument('[version]', 'the version (default: all)')
-      .option('--permanent', 'delete permanently; asks for confirmation on a terminal')
+      .option('--permanent', 'delete permanently; asks for confirmation')
       .option('--yes', 'skip the confirmation prompt'),
   )
   add('config', 'show or change the compatibility level and other settings', configure, command =>
@@ -162,7 +162,7 @@ async function remove(
   run: RegistryRun<{ permanent?: boolean; yes?: boolean }>,
   [subject, given]: [string, string?],
 ): Promise<void> {
-  const { registry, terminal, options } = run
+  const { registry, options } = run
   // After the soft deletion, another version would be the latest.
   const version =
     given === undefined
@@ -178,11 +178,8 @@ async function remove(
     version === undefined ? urlPath`/subjects/${subject}` : urlPath`/subjects/${subject}/versions/${version}`
   if (options.permanent) {
     const question = `Permanently delete ${version === undefined ? '' : `version ${version} of `}${subject}?`
-    if (
-      terminal.isTyped &&
-      !(await isConfirmed(run, ['records that use its schema ids can then no longer be decoded'], question))
-    )
-      return
+    const loss = 'records that use its schema ids can then no longer be decoded'
+    if (!(await isConfirmed(run, [loss], question))) return
     await registry.find(v.unknown(), 'DELETE', place)
   }
   const versions = [

@@ -44,9 +44,10 @@ test('create sends every option, shows the secret once, and replaces only on dem
   expect(await run(`${create} --ordering partition --replace`)).toEqual(['subscription billing was replaced'])
   expect(await run('rotate billing')).toEqual([expect.stringMatching(/^whsec_/)])
 
+  expect(await cli('delete billing')).toMatchObject({ code: 1 })
   expect(await cli('delete billing', { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1 })
   expect(await broker.subscription('billing')).toBeDefined()
-  await run('delete billing')
+  await run('delete billing --yes')
   expect(await run('list --json')).toEqual(['[]'])
 })
 

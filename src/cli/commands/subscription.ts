@@ -90,7 +90,7 @@ export function register(program: Command, terminal: Terminal): void {
   add('replay', 'resend a range of events', startJob('replay'), withJobOptions)
   add('redrive', "resend a subscription's dead letters", startJob('redrive'), withJobOptions)
   add('rotate', 'rotate the signing secret; the old one also signs for one more day', rotate)
-  add('delete', 'delete a subscription and its pending retries; asks first on a terminal', remove, command =>
+  add('delete', 'delete a subscription and its pending retries; asks for confirmation', remove, command =>
     command.option('--yes', 'skip the confirmation prompt'),
   )
 }
@@ -176,7 +176,7 @@ async function rotate({ terminal, read, print }: Run): Promise<void> {
 }
 
 async function remove({ name, options, terminal, send, read, print }: Run<{ yes?: boolean }>): Promise<void> {
-  if (terminal.isTyped && !options.yes) {
+  if (!options.yes) {
     const { backlog, retries } = (await send('GET')).status
     const loss = `${name} has yet to deliver ${recordsText(backlog + retries)}, and its secret cannot be restored`
     if (!(await isConfirmed({ terminal, options }, [loss], 'Delete the subscription?'))) return

@@ -42,7 +42,7 @@ test('creates, lists, describes, extends, trims and deletes topics', async () =>
     logStartOffset: 0,
     endOffset: 0,
   })
-  expect((await cli('topic', 'delete', '-r', '^[ab]$')).lines).toEqual([
+  expect((await cli('topic', 'delete', '-r', '^[ab]$', '--yes')).lines).toEqual([
     'TOPIC  STATUS',
     'a      OK',
     'b      OK',

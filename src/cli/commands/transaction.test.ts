@@ -30,7 +30,8 @@ async function start(protocol: 'old' | 'new' = 'new') {
   await producer.start()
   await producer.send({ topic: 'invoices', partition: 1 }, [Buffer.from('open')])
   await broker.produce('invoices', [{ value: 'after', partition: 1 }])
-  const cli = (line: string, input = '') => runCommand([...line.split(' '), '-b', broker.address], { input })
+  const cli = (line: string, input = '') =>
+    runCommand([...line.split(' '), '-b', broker.address], { input, isTyped: input !== '' })
   const json = async (line: string) => JSON.parse((await cli(`transaction ${line} --json`)).lines[0]!)
   const committed = async () => (await cli('consume invoices --exit --read-committed')).lines
   return { producer, cli, json, committed }

@@ -65,13 +65,13 @@ export function register(program: Command, terminal: Terminal): void {
   add('snapshot <snapshot>', 'take a snapshot, which clients can read as VOLUME@SNAPSHOT', run =>
     run.change('snapshot', { name: run.argument }, `now has the snapshot ${run.argument}`),
   )
-  add('delete-snapshot <snapshot>', 'delete a snapshot; asks for confirmation on a terminal', async run => {
+  add('delete-snapshot <snapshot>', 'delete a snapshot; asks for confirmation', async run => {
     if (await run.accepts(`${run.name}@${run.argument} cannot be restored`, 'Delete the snapshot?'))
       await run.change('deleteSnapshot', { name: run.argument }, `no longer has the snapshot ${run.argument}`)
   }).option('--yes', 'skip the confirmation prompt')
   add(
     'rollback <snapshot>',
-    'roll back to a snapshot and delete later snapshots; asks for confirmation on a terminal',
+    'roll back to a snapshot and delete later snapshots; asks for confirmation',
     rollback,
   ).option('--yes', 'skip the confirmation prompt')
   add('release', 'allow fenced holders to attach again; unmount the volume on them first', run =>

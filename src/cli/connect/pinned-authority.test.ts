@@ -75,7 +75,7 @@ test('a profile that is made during a rotation works before and after the switch
   const pinned = `${at} --tls-fingerprint ${fingerprint} --user ann`
   expect(await cli(`certificate rotate ${pinned}`)).toMatchObject({ code: 0 })
   await cli(`profile create p ${pinned}`)
-  expect(await cli('certificate rotate --switch --profile p')).toMatchObject({ code: 0 })
+  expect(await cli('certificate rotate --switch --yes --profile p')).toMatchObject({ code: 0 })
   await expect.poll(async () => (await cli(`certificate fingerprint ${at}`)).lines).not.toEqual([fingerprint])
   expect(await cli('topic list --profile p')).toMatchObject({ code: 0 })
   expect(await cli(`topic list ${pinned}`)).toMatchObject(failure('or the CA was rotated'))

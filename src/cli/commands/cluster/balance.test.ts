@@ -13,7 +13,7 @@ async function start(options: ClusterOptions) {
   const cluster = await createCluster(options)
   open.push(cluster)
   const cli = (line: string, input = '') =>
-    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input })
+    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input, isTyped: input !== '' })
   const places = async (topic: string): Promise<number[][]> => {
     const { lines } = await cli(`topic describe ${topic} --json`)
     return JSON.parse(lines[0]!)[0].partitions.map(({ replicas }: { replicas: number[] }) => replicas)
@@ -30,7 +30,7 @@ test('cluster balance raises the number of replicas, and empties a broker', { ta
   expect(shown.lines[1]).toBe('REPLICAS TO COPY      12')
   expect(shown.lines).toContainEqual(expect.stringMatching(/^ +1 +2 → 6 +2$/))
   expect(shown.lines).toContainEqual(expect.stringMatching(/^orders-0 +\d +\d,\d,\d$/))
-  const refused = await cli('cluster balance --replicas 3', 'n\n')
+  const refused = await cli('cluster balance --replicas 3')
   expect(refused).toMatchObject({ code: 1, lines: [] })
   expect(refused.notes.at(-1)).toBe('nothing was changed; add --yes to proceed without confirmation')
   expect(await places('orders')).toEqual(before)

@@ -5,7 +5,8 @@ import { startLiveBroker, temporaryFolder } from '../../../../test/support/fixtu
 import { type ClusterOptions, createCluster } from '../../../index.ts'
 
 function commandsFor(brokers: string) {
-  const cli = (line: string, input = '') => runCommand([...line.split(' '), '-b', brokers], { input })
+  const cli = (line: string, input = '') =>
+    runCommand([...line.split(' '), '-b', brokers], { input, isTyped: input !== '' })
   const json = async (line: string) => JSON.parse((await cli(`${line} --json`)).lines[0]!)
   const places = async (topic: string): Promise<number[][]> =>
     (await json(`topic describe ${topic}`))[0].partitions.map(

@@ -17,7 +17,7 @@ async function start(options: ClusterOptions = {}) {
   const cluster = await createCluster(options)
   open.push(cluster)
   const cli = (line: string, input = '') =>
-    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input })
+    runCommand([...line.split(' '), '-b', cluster.brokers.join()], { input, isTyped: input !== '' })
   return { cluster, cli }
 }
 
@@ -145,7 +145,10 @@ test('cluster recover --data lets one broker continue a cluster whose others are
 }, async () => {
   const dataDir = await temporaryFolder()
   const recover = (args: string, input = '') =>
-    runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, ...args.split(' ')], { input })
+    runCommand(['cluster', 'recover', '--data', `${dataDir}/1`, ...args.split(' ')], {
+      input,
+      isTyped: input !== '',
+    })
   const { cluster } = await start({ dataDir, topics: ['orders'] })
   const used = await recover('--yes')
   expect(used.code).toBe(1)

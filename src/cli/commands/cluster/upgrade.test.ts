@@ -18,7 +18,10 @@ async function startOld() {
   onTestFinished(() => broker.close())
   const { port } = broker.listeners[0]!
   return (args: string, input = '') =>
-    runCommand([...`cluster upgrade -b 127.0.0.1:${port}`.split(' '), ...args.split(' ')], { input })
+    runCommand([...`cluster upgrade -b 127.0.0.1:${port}`.split(' '), ...args.split(' ')], {
+      input,
+      isTyped: input !== '',
+    })
 }
 
 test('cluster upgrade says what a level brings, and raises it only when the user agrees', async () => {
