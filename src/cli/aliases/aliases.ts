@@ -254,6 +254,11 @@ const records: readonly CliAlias[] = [
     typed: ['--isolation-level read_committed', ...properties('isolation.level=read_committed')],
     means: '--read-committed',
   },
+  {
+    in: CONSUME,
+    typed: ['--isolation-level read_uncommitted', ...properties('isolation.level=read_uncommitted')],
+    means: '--read-uncommitted',
+  },
   { in: CONSUME, typed: ['--include', '--whitelist'], hint: 'select the topics with --regex EXPRESSION' },
   { in: CONSUME, typed: ['--timeout-ms'], hint: 'use --exit to stop when there are no more records' },
   {

@@ -9,11 +9,12 @@ import { kafkaText, UsageError } from '../failure.ts'
 import { parseBytes, parseList, parseNonNegative } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
+import { type IsolationOptions, isolationFrom, withIsolationOptions } from '../records/isolation-options.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
 import { DEFAULT_FORMAT, styleFrom } from '../records/record-printer.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface ConsumeOptions extends ClusterFlags {
+interface ConsumeOptions extends ClusterFlags, IsolationOptions {
   offset: string
   partitions?: string
   regex?: boolean
@@ -28,7 +29,6 @@ interface ConsumeOptions extends ClusterFlags {
   follow?: boolean
   metaOnly?: boolean
   decode?: boolean
-  readCommitted?: boolean
   rack?: string
   fetchMaxBytes?: string
   fetchMaxPartitionBytes?: string
@@ -77,7 +77,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--meta-only', 'omit values from JSON')
     .option('--decode', 'decode with schemas even when --format is set, and exit with 1 if decoding fails')
     .option('--no-decode', 'do not use a schema registry')
-    .option('--read-committed', 'omit records of open and aborted transactions')
+  withIsolationOptions(command)
     .option('--rack <id>', 'read from replicas in this rack')
     .option('--fetch-max-bytes <bytes>', 'maximum size of a fetch response')
     .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a fetch response per partition')
@@ -104,7 +104,7 @@ export function register(program: Command, terminal: Terminal): void {
 }
 
 /** Options that have no meaning in a share group, where the broker chooses the records. */
-const notShared = /^--(?:partitions|group|balancer|read-committed|rack|fetch-.*)$/
+const notShared = /^--(?:partitions|group|balancer|read-(?:un)?committed|rack|fetch-.*)$/
 
 /** Returns the options for a share group, or undefined without `--share`. */
 function sharingFrom({ share: group, release, reject, offset }: ConsumeOptions, command: Command) {
@@ -193,7 +193,7 @@ function decoderFrom(options: ConsumeOptions, terminal: Terminal): Consumption['
 function readingFrom(options: ConsumeOptions): PartitionFetcherOptions {
   const { fetchMaxBytes, fetchMaxPartitionBytes, fetchMaxWait, rack } = options
   return {
-    isolation: options.readCommitted ? 'read-committed' : 'read-uncommitted',
+    isolation: isolationFrom(options),
     ...(fetchMaxBytes !== undefined && { maxBytes: parseBytes(fetchMaxBytes, '--fetch-max-bytes', 1) }),
     ...(fetchMaxPartitionBytes !== undefined && {
       partitionBytesMax: parseBytes(fetchMaxPartitionBytes, '--fetch-max-partition-bytes', 1),

@@ -77,9 +77,9 @@ test('lists, checks and prints what a store has, without a broker', async () => 
   expect(await cli(`remote check ${url}`)).toMatchObject({ code: 0, lines })
 
   const dump = async (options: string) => (await cli(`remote dump ${url} -t ${options}`)).lines
-  expect(await dump('orders')).toEqual(['a', 'b', 'aborted', 'c'])
-  expect(await dump(`orders --read-committed -f %o=%v\\n`)).toEqual(['0=a', '1=b', '3=c'])
-  expect(await dump(`${listed.topicId} -o 1:3`)).toEqual(['b', 'aborted'])
+  expect(await dump('orders --read-uncommitted')).toEqual(['a', 'b', 'aborted', 'c'])
+  expect(await dump(`orders -f %o=%v\\n`)).toEqual(['0=a', '1=b', '3=c'])
+  expect(await dump(`${listed.topicId} -o 1:3 --read-uncommitted`)).toEqual(['b', 'aborted'])
   expect(await dump('orders -o @2026-01-02 -n 1')).toEqual(['b'])
   expect(JSON.parse((await dump('orders --manifest'))[0]!)).toMatchObject({ topic: 'orders', endOffset: 5 })
   expect((await cli(`remote dump ${url} -t order`)).notes).toEqual([expect.stringContaining('orders?')])

@@ -33,9 +33,22 @@ async function start(protocol: 'old' | 'new' = 'new') {
   const cli = (line: string, input = '') =>
     runCommand([...line.split(' '), '-b', broker.address], { input, isTyped: input !== '' })
   const json = async (line: string) => JSON.parse((await cli(`transaction ${line} --json`)).lines[0]!)
-  const committed = async () => (await cli('consume invoices --exit --read-committed')).lines
+  const committed = async () => (await cli('consume invoices --exit')).lines
   return { producer, cli, json, committed }
 }
+
+test('consume prints only committed records, and --exit ends at an open transaction', async () => {
+  const { producer, cli, committed } = await start()
+  const held = { code: 0, lines: ['before'], notes: [expect.stringContaining('invoices-1 from offset 1')] }
+  for (const options of ['--exit', '-o :end'])
+    expect(await cli(`consume invoices ${options}`), options).toMatchObject(held)
+  await producer.end(false)
+  await expect.poll(committed).toEqual(['before', 'after'])
+  expect((await cli('consume invoices --exit')).notes).toEqual([])
+  for (const option of ['--read-uncommitted', '-X isolation.level=read_uncommitted'])
+    expect((await cli(`consume invoices --exit ${option}`)).lines).toEqual(['before', 'open', 'after'])
+  expect((await cli('consume invoices --read-committed --read-uncommitted')).code).toBe(2)
+})
 
 test('shows an open transaction, and the offset at which it holds up consumers', async () => {
   const { producer, cli, json } = await start()

@@ -175,7 +175,7 @@ class GroupSession {
     if (assigned.length === 0) return []
     const committed = await fetchCommitted(this.#client, this.#consumption.group, assigned)
     const offsets = new Map(committed.map(one => [topicPartitionKey(one), one.offset]))
-    const positions = await readPositions(this.#client, assigned, this.#consumption)
+    const positions = await readPositions(this.#client, this.#terminal, assigned, this.#consumption)
     return positions.map(position => ({
       ...position,
       offset: offsets.get(topicPartitionKey(position)) ?? position.offset,

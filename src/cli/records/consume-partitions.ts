@@ -31,7 +31,7 @@ export async function consumePartitions(
 ): Promise<void> {
   const { topics, regex, partitions, reading } = consumption
   const views = await requireTopics(client, topics, { regex })
-  const positions = await readPositions(client, chosenPartitions(views, partitions), consumption)
+  const positions = await readPositions(client, terminal, chosenPartitions(views, partitions), consumption)
   const printer = new RecordPrinter(terminal, client.clock, consumption)
   printer.expect(positions)
   const reader = new PartitionFetcher(client, positions, reading)

@@ -6,13 +6,18 @@ import type { Command } from 'commander'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import type { ObjectStore } from '../../../base/objects/object-store.ts'
 import { type FetchedRecords, readFetched } from '../../../client/fetched-records.ts'
-import type { SeekTarget } from '../../../client/offsets.ts'
+import type { Isolation, SeekTarget } from '../../../client/offsets.ts'
 import { newestManifest, type StoredPartition } from '../../../tiering/format/catalog.ts'
 import { readPieceBatches } from '../../../tiering/format/check.ts'
 import type { Piece, RemoteManifest } from '../../../tiering/format/manifest.ts'
 import type { RemotePartition } from '../../../tiering/format/remote-partition.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseList, parseNonNegative } from '../../numbers.ts'
+import {
+  type IsolationOptions,
+  isolationFrom,
+  withIsolationOptions,
+} from '../../records/isolation-options.ts'
 import { type ConsumeRange, END, parseOffsetRange } from '../../records/offset-range.ts'
 import { RecordPrinter, styleFrom } from '../../records/record-printer.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -24,11 +29,10 @@ import {
   withObjectStoreFlags,
 } from './object-store-flags.ts'
 
-interface DumpOptions extends ObjectStoreFlags, PartitionsOption {
+interface DumpOptions extends ObjectStoreFlags, PartitionsOption, IsolationOptions {
   offset: string
   format?: string
   num?: string
-  readCommitted?: boolean
   manifest?: boolean
 }
 
@@ -46,7 +50,7 @@ export function registerDump(remote: Command, terminal: Terminal): void {
     .option('-o, --offset <offset>', 'where to start, and optionally where to stop, as for consume', 'start')
     .option('-f, --format <format>', 'output format for each record, as for consume')
     .option('-n, --num <count>', 'exit after this many records')
-    .option('--read-committed', 'omit records of aborted transactions')
+  withIsolationOptions(command)
     .option('--manifest', 'print the latest manifest of each partition, as JSON')
     .action((url: string | undefined, options: DumpOptions) =>
       withObjectStore({ terminal, options }, url, store => dump(store, terminal, options)),
@@ -90,7 +94,7 @@ async function printRecords(
   source: Source,
   { from, until = END }: ConsumeRange,
   printer: RecordPrinter,
-  { readCommitted }: DumpOptions,
+  options: DumpOptions,
 ): Promise<void> {
   const { archive, manifest } = source
   const [start, end] = [await offsetAt(source, from), await offsetAt(source, until)]
@@ -98,7 +102,7 @@ async function printRecords(
   const bounds = { topic, partition, logStartOffset, lastStableOffset: endOffset, highWatermark: endOffset }
   if (start >= end) return
   for await (const piece of archive.piecesFrom(manifest, start)) {
-    for await (const { records, nextOffset } of recordsOf(archive, piece, start, readCommitted)) {
+    for await (const { records, nextOffset } of recordsOf(archive, piece, start, isolationFrom(options))) {
       await printer.print({ ...bounds, records: records.filter(({ offset }) => offset < end), nextOffset })
       if (printer.isDone || nextOffset >= end) return
     }
@@ -125,10 +129,10 @@ async function* recordsOf(
   archive: RemotePartition,
   piece: Piece,
   from: number,
-  isCommitted = false,
+  isolation: Isolation = 'read-uncommitted',
 ): AsyncGenerator<FetchedRecords> {
   const bytes = await readPieceBatches(archive, piece)
-  const aborted = isCommitted ? (await archive.index(piece)).aborted : []
+  const aborted = isolation === 'read-committed' ? (await archive.index(piece)).aborted : []
   // A pass ends before a batch that it cannot decode. The next one throws its error.
   for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset;) {
     before = next
