@@ -230,6 +230,24 @@ test('a login that needs TLS goes to a port without it only on this machine', as
   })
 })
 
+test('a password that SCRAM hides goes to another machine without TLS only at a named address', async () => {
+  const [named, cli] = [await open(USERS), await openShell()]
+  const stranger = await openStranger({ identity: named.identity, host: '127.0.0.2' })
+  const flags = `-b ${named.address} --user ann`
+  const env = { LOGGERHEAD_PASSWORD: 'secret' }
+  const logins = () => stranger.seen.filter(line => !line.endsWith('without a login'))
+  named.seemsToListenOn(stranger.url, '::ffff:7f00:2')
+  for (const line of ['kv put a b', 'schema list', 'volume list'])
+    expect(await cli(`${line} ${flags}`, env)).toMatchObject(failure('could read your password'))
+  expect(logins()).toEqual([])
+  // With PLAIN, the brokers get the password in the same way.
+  await cli(`schema list ${flags} -X sasl.mechanism=PLAIN`, env)
+  expect(logins()).toHaveLength(1)
+  const remote = stranger.url.replace('127.0.0.2', '[::ffff:7f00:2]')
+  await cli(`schema list ${flags} --schema-registry-url ${remote}`, env)
+  expect(logins()).toHaveLength(2)
+})
+
 describe('a broker with TLS that names a hostile server', () => {
   const flags = `--tls-ca ${certificatePath('authority.pem')} --user ann`
   const env = { LOGGERHEAD_PASSWORD: 'secret' }

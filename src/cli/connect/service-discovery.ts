@@ -5,7 +5,8 @@
  * - An address counts only after it has returned the instance id of one of the cluster's brokers. Until then
  *   it gets no login and no data, because it may belong to another cluster; see `server/broker-instance`.
  * - A loopback address counts only if its broker is on this machine. Otherwise it is another program's.
- * - If the connection to the brokers has TLS, no other address counts without TLS.
+ * - If the connection to the brokers has TLS, no other address counts without TLS. The same holds with SCRAM,
+ *   which never sends the password, whereas the other ports are sent it.
  */
 import { errorMessageOf } from '../../base/built-ins.ts'
 import { HttpClient } from '../../base/http/http-client.ts'
@@ -29,7 +30,7 @@ import { InputError, UNKNOWN_AUTHORITY_ADVICE, UsageError } from '../failure.ts'
 import type { CliService } from './services.ts'
 
 /** Why a broker's port cannot be used. If brokers differ, the first kind in this order is reported. */
-const KINDS = ['plain', 'failing', 'foreign', 'closed', 'local', 'off'] as const
+const KINDS = ['plain', 'revealing', 'failing', 'foreign', 'closed', 'local', 'off'] as const
 const IDENTITY_BYTES_MAX = 1_024
 /** The most addresses of one broker that are tried. */
 const CANDIDATES_MAX = 16
@@ -195,7 +196,10 @@ export class ServiceDiscovery {
     likely?: BrokerIdentity,
   ): Promise<URL> {
     const isSecure = url.protocol === 'https:'
-    if (!isSecure && this.#options.tls && !isOnThisMachine(url)) throw new PortProblem('plain', url.origin)
+    if (!isSecure && !isOnThisMachine(url)) {
+      if (this.#options.tls) throw new PortProblem('plain', url.origin)
+      if (this.#options.login?.mechanism.startsWith('SCRAM')) throw new PortProblem('revealing', url.origin)
+    }
     const tls = isSecure ? await this.#serviceTls() : undefined
     // Each attempt has a signal of its own, because Node warns of a signal with many listeners.
     const identity = await identityAt(url, { ...this.#options, tls }, AbortSignal.any([signal])).catch(
@@ -216,9 +220,9 @@ export class ServiceDiscovery {
     const problem = worstOf(errors)
     if (!(problem instanceof PortProblem)) return problem
     const { shortTitle, flag, opening } = this.#service
-    const { bootstrap, tls } = this.#options
+    const { bootstrap, tls, login } = this.#options
     const subject = `the ${shortTitle} of ${bootstrap.map(formatAddress).join(',')}`
-    const remote = tls ? opening.tls : opening.remote
+    const remote = tls || login ? opening.tls : opening.remote
     const isLocal = bootstrap.every(({ host }) => isLoopback(host))
     const mapped =
       `${subject} is not available, because ${problem.message}: make that port reachable from this ` +
@@ -233,6 +237,9 @@ export class ServiceDiscovery {
       plain:
         `${subject} does not use TLS at ${problem.message}, but the connection to its brokers does: ` +
         `start a broker with ${opening.tls}`,
+      revealing:
+        `${subject} does not use TLS, so others on the network could read your password: start a broker ` +
+        `with ${opening.tls}, or accept the risk with ${flag} ${problem.message}`,
       failing: mapped,
       closed: mapped,
       foreign: mapped,
