@@ -11,7 +11,12 @@ import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type LeaderOutcome, sendToLeaders } from '../leader-requests.ts'
 import { numbersByTopic, type TopicPartition, topicPartitionKey } from '../topic-partition.ts'
-import { type DescribedTransaction, describeTransaction, listTransactions } from './transactions.ts'
+import {
+  type DescribedTransaction,
+  describeTransaction,
+  listTransactions,
+  requireAllTransactionsVisible,
+} from './transactions.ts'
 
 /** The state of an idempotent or transactional producer in one partition. */
 export interface DescribedProducer extends TopicPartition {
@@ -101,7 +106,8 @@ export async function findHangingTransactions(
 
 /**
  * Returns, for each open transaction that a coordinator will end, the description from this coordinator.
- * Throws COORDINATOR_NOT_AVAILABLE if a coordinator is missing, because its transactions would seem to hang.
+ * Throws if a coordinator is missing or may hide an id from this user, because those transactions would seem
+ * to hang.
  */
 export async function findOwners(
   client: KafkaClient,
@@ -117,6 +123,7 @@ export async function findOwners(
     for (const one of byProducer.get(listed.producerId) ?? [])
       if (included.has(topicPartitionKey(one))) owners.set(one, transaction)
   }
+  if (owners.size < open.length) await requireAllTransactionsVisible(client)
   return owners
 }
 

@@ -1,10 +1,13 @@
 /** Asks transaction coordinators about their transactional ids, and lets them end a transaction (KIP-664). */
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DescribeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { sortPartitions, type TopicPartition } from '../topic-partition.ts'
+import { findAcls } from './acls.ts'
 
 export interface ListedTransaction {
   readonly transactionalId: string
@@ -36,6 +39,41 @@ export async function listTransactions(
 ): Promise<ListedTransaction[]> {
   const found = await client.askEachBroker(nodeId => listTransactionsOn(client, nodeId, filter))
   return found.flat().sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
+}
+
+/** A name, or the end of one, that no ACL mentions. */
+const UNUSED_NAME = '.loggerhead-permission-check'
+
+/**
+ * Rejects if `listTransactions` may hide an id from this user. Ids to which the same ACLs apply are treated
+ * alike, so it tries one id for each ACL, and one without an ACL.
+ */
+export async function requireAllTransactionsVisible(client: KafkaClient): Promise<void> {
+  const refusal = (right: string) => `other users' transactions would seem to hang without ${right}`
+  const filter = {
+    resourceType: ResourceType.TRANSACTIONAL_ID,
+    resourceName: null,
+    patternType: PatternType.ANY,
+    principal: null,
+    host: null,
+    operation: AclOperation.ANY,
+    permission: AclPermission.ANY,
+  }
+  const acls = await findAcls(client, [filter]).catch(error => {
+    if (error.error === 'SECURITY_DISABLED') return []
+    if (error.error !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
+    throw new KafkaError(error.error, refusal('DESCRIBE on the cluster and on all transactional ids'))
+  })
+  const names = acls.map(({ resourceName, patternType }) =>
+    patternType === PatternType.PREFIXED ? resourceName + UNUSED_NAME : resourceName,
+  )
+  // Every broker checks the permission, even for the ids that it does not coordinate.
+  const { transactionStates } = await client.ask(DescribeTransactions, {
+    transactionalIds: [...new Set([UNUSED_NAME, ...names])],
+  })
+  const denied = 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'
+  if (transactionStates.some(({ errorCode }) => errorCode === ErrorCode[denied]))
+    throw new KafkaError(denied, refusal('DESCRIBE on all transactional ids'))
 }
 
 /** Asks one broker once for the transactional ids that it coordinates. */
