@@ -14,7 +14,7 @@ const missing = await installHelm()
 if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
 
 const EVERYTHING =
-  'backup.enabled=true,backup.existingClaim=vault,tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
+  'backup.enabled=true,backup.existingClaim=vault,tls.existingSecret=tls,external.domain=example.com,external.loadBalancerSourceRanges={10.0.0.0/8},networkPolicy.enabled=true,serviceMonitor.enabled=true,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
 
 const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
 const statefulSet = (values: string) =>
@@ -42,7 +42,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
 
   test.each([
     'backup.enabled=true,backup.existingClaim=vault',
-    'external.domain=example.com,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
+    'external.domain=example.com,external.loadBalancerSourceRanges={10.0.0.0/8},kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
   ])('give a broker only settings that it knows and accepts, with %s', async values => {
     const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
     const text = (await statefulSet(values)).replaceAll(/\$\((\w+)\)/g, (_, name) => variables[name]!)
@@ -64,8 +64,29 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
   })
 
   test('describe the same pods for any number of them, so that scaling restarts none', async () => {
-    const [three, five] = [await statefulSet(EVERYTHING), await statefulSet(`${EVERYTHING},replicas=5`)]
+    const values = `${EVERYTHING},backup.brokers={1,2,3}`
+    const [three, five] = [await statefulSet(values), await statefulSet(`${values},replicas=5`)]
     expect(five).toBe(three.replace('replicas: 3', 'replicas: 5'))
+  })
+
+  test('give a cluster that admits everyone no load balancer that is open to everyone', async () => {
+    const render = (...values: string[]) => statefulSet(['external.domain=example.com', ...values].join())
+    const map = (text: string) => String.raw`settings.listener\.security\.protocol\.map=${text}`
+    const certificates = (mode: string) => String.raw`settings.ssl\.client\.auth=${mode}`
+    for (const values of [
+      [],
+      ['tls.enabled=true'],
+      ['tls.enabled=true', certificates('requested')],
+      [certificates('required')],
+      [map(String.raw`CLIENT:SASL_SSL\,EXTERNAL:SSL`)],
+    ])
+      await expect(render(...values)).rejects.toThrow('external.loadBalancerSourceRanges')
+    for (const values of [
+      ['external.loadBalancerSourceRanges={10.0.0.0/8}'],
+      ['tls.enabled=true', certificates('required')],
+      [map(String.raw`CLIENT:SSL\,EXTERNAL:SASL_SSL`)],
+    ])
+      expect(await render(...values)).toContain('EXTERNAL://:9094')
   })
 
   test('open the port of the key-value store only on request', async () => {
@@ -147,6 +168,14 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
       const pod = named('loggerhead-restore-3').spec.template.spec
       expect(claimsOf(pod)).toEqual(['data-loggerhead-3', 'vault'])
       expect(pod.containers[0].args).toEqual(expect.arrayContaining(['/backups/broker-1', '--set=node.id=3']))
+    })
+
+    test('refuse to leave out so many brokers that a partition may be in no backup', async () => {
+      const fewer = String.raw`settings.default\.replication\.factor=1`
+      for (const values of [`${BACKUP},replicas=5`, `${BACKUP},${fewer}`])
+        await expect(render(values)).rejects.toThrow('would be in no backup')
+      const jobs = (await render(`${BACKUP},replicas=4`)).filter(({ kind }) => kind === 'CronJob')
+      expect(jobs).toHaveLength(2)
     })
 
     test('refuse a missing claim, and a broker that does not exist', async () => {

@@ -81,7 +81,7 @@ backup:
   schedule: "0 3 * * *"
   # Number of successful backups to keep per broker.
   keep: 7
-  # Brokers to back up. If there are more brokers than replicas of a partition, list all of them.
+  # Brokers to back up. Each partition must have a replica on one of them, so list all if there are over three.
   brokers: [1]
   # Backup to restore: a path in the claim, or "." for the newest. While it is set, Jobs restore the backup
   # and no broker runs.
@@ -103,6 +103,7 @@ external:
   # If empty, external access is disabled.
   domain: ""
   annotations: {}
+  # Required unless the listener EXTERNAL authenticates its clients.
   loadBalancerSourceRanges: []
 
 scaleDownCheck:

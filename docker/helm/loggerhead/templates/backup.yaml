@@ -46,6 +46,12 @@ spec:
 
 {{- $name := include "loggerhead.name" . -}}
 {{- $backup := .Values.backup -}}
+{{- /* Internal topics may have three replicas even if the default is higher. */}}
+{{- $copies := min 3 (dig "default.replication.factor" 3 .Values.settings | int) }}
+{{- $needed := add1 (sub .Values.replicas $copies) }}
+{{- if and $backup.enabled (empty $backup.restore) (lt (len $backup.brokers) (int $needed)) }}
+{{- fail (printf "some partitions would be in no backup: list at least %v of the %v brokers in backup.brokers, and use a ReadWriteMany claim" $needed .Values.replicas) }}
+{{- end }}
 {{- range $id := ternary $backup.brokers list (or $backup.enabled (not (empty $backup.restore))) }}
 {{- if gt (int $id) (int $.Values.replicas) }}
 {{- fail (printf "backup.brokers has %v, but replicas is %v" $id $.Values.replicas) }}

@@ -42,6 +42,14 @@ spec:
     - { name: controller, port: 9093, targetPort: controller }
     - { name: http, port: 9644, targetPort: http }
 {{- if .Values.external.domain }}
+{{- /* Most clouds give a load balancer a public address. */}}
+{{- $settings := merge (deepCopy .Values.settings) (include "loggerhead.settings" . | fromYaml) }}
+{{- $protocol := get $settings "listener.security.protocol.map" | upper | nospace | regexFind "EXTERNAL:\\w+" }}
+{{- $clientAuth := get $settings "listener.name.external.ssl.client.auth" | default (get $settings "ssl.client.auth") }}
+{{- $authenticates := or (contains "SASL" $protocol) (and (hasSuffix "SSL" $protocol) (eq (toString $clientAuth) "required")) }}
+{{- if not (or $authenticates .Values.external.loadBalancerSourceRanges) }}
+{{- fail "external.domain would let anyone who reaches a load balancer read and delete all data: use SASL_SSL or client certificates on the listener EXTERNAL, or set external.loadBalancerSourceRanges" }}
+{{- end }}
 {{- range $id := untilStep 1 (int (add1 .Values.replicas)) 1 }}
 {{- $pod := printf "%s-%d" $name $id }}
 {{- $hostname := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.external.domain) }}
