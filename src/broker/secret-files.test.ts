@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { makeDurableDirectory, parentOf, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
-import { jaasUsers } from '../settings/jaas-users.ts'
+import { jaasUsers } from '../settings/jaas.ts'
 import type { Config } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 

@@ -67,3 +67,17 @@ describe('in a container', () => {
     expect(() => load('PLAIN,OAUTHBEARER')).toThrow('sasl.oauthbearer.jwks.endpoint.url')
   })
 })
+
+test.each([
+  'PlainLoginModule required user_a="hunter2;',
+  'PlainLoginModule user_a="hunter2";',
+  'PlainLoginModule required /* user_a="hunter2";',
+  'PlainLoginModule required # user_a="hunter2";',
+])('users that cannot be read stop the start, and are not shown: %s', text => {
+  const overrides = {
+    listeners: 'SASL_PLAINTEXT://localhost:9092',
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'sasl.jaas.config': text,
+  }
+  expect(() => loadConfig({ overrides })).toThrow(/^sasl\.jaas\.config \(createBroker\) (?!.*hunter2)/)
+})

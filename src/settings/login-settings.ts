@@ -1,4 +1,5 @@
 /** Checks the settings for logins, for each listener with SASL. */
+import { validateJaasConfig } from './jaas.ts'
 import { namesFor } from './listener-settings.ts'
 import { hasSasl, isLoopback, type ListenerConfig } from './listeners.ts'
 import type { StartupSettings } from './startup-settings.ts'
@@ -44,10 +45,21 @@ export function loginProblems(listeners: readonly ListenerConfig[], settings: St
     const names = settings.valueFor(name, 'sasl.enabled.mechanisms')
     const checked = servesSomeone ? offeredMechanisms(name, settings) : names
     if (names.length > 0 && checked.every(one => KNOWN.includes(one)))
-      return checked.includes('OAUTHBEARER') ? tokenProblems(name, settings) : []
+      return [
+        ...(checked.includes('PLAIN') ? jaasProblems(name, settings) : []),
+        ...(checked.includes('OAUTHBEARER') ? tokenProblems(name, settings) : []),
+      ]
     const given = `sasl.enabled.mechanisms=${names.join(',')}`
     return [`${given} for the listener ${name}: must be a list of ${KNOWN.join(', ')}`]
   })
+}
+
+function jaasProblems(listener: string, { given }: StartupSettings): string[] {
+  const [config] = namesFor(listener, 'sasl.jaas.config', 'PLAIN').flatMap(name => given.get(name) ?? [])
+  const problem = config && validateJaasConfig(config.text)
+  if (!problem) return []
+  const form = 'PlainLoginModule required user_NAME="PASSWORD";'
+  return [`${config.name} (${config.origin}) for the listener ${listener}, ${problem}: the form is ${form}`]
 }
 
 /**

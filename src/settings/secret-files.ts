@@ -15,7 +15,7 @@
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import { unreadableText } from '../base/file-permission.ts'
 import { environmentSettings } from './environment.ts'
-import { JaasError, parseJaasFile } from './jaas-file.ts'
+import { formatJaasUsers, JaasError, parseJaasFile } from './jaas.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { hasSasl, hasTls } from './listeners.ts'
 import {
@@ -203,7 +203,7 @@ class SecretFiles {
       for (const { name } of listeners) {
         const own = `${name.toLowerCase()}.KafkaServer`
         const users = sections.get(sections.has(own) ? own : 'KafkaServer')
-        if (users) this.#add(jaasSettingOf(name), jaasConfigOf(users), path)
+        if (users) this.#add(jaasSettingOf(name), formatJaasUsers(users), path)
       }
     } catch (error) {
       if (error instanceof JaasError) throw new ConfigError([`${path} (${origin}), ${error.message}`])
@@ -255,11 +255,4 @@ function systemPropertiesOf(options: string): Map<string, string> {
 
 function jaasSettingOf(listener: string): string {
   return namesFor(listener, 'sasl.jaas.config', 'PLAIN')[0]!
-}
-
-function jaasConfigOf(users: ReadonlyMap<string, string>): string {
-  const options = [...users].map(
-    ([user, password]) => ` user_${user}="${password.replaceAll(/["\\]/g, '\\$&')}"`,
-  )
-  return `PlainLoginModule required${options.join('')};`
 }

@@ -12,7 +12,7 @@
 import { editDistance, similarNames } from '../base/did-you-mean.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { isComposeVariable, isForeignVariable, variableOf } from './environment.ts'
-import { jaasUsers } from './jaas-users.ts'
+import { jaasUsers, validateJaasConfig } from './jaas.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { splitCommaList, type WrittenSetting } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
@@ -124,9 +124,9 @@ function findSplitName(
   const meant = findMeantSetting(intended)
   if (meant?.name === 'sasl.jaas.config') {
     const general = namesFor(listener, meant.name, 'PLAIN').flatMap(one => settings.text(one) ?? [])[0]
-    const own = jaasUsers(text)
-    const admitted = [...jaasUsers(general ?? '').keys()]
-    return own.size > 0 && admitted.some(user => !own.has(user)) ? intended : undefined
+    const usersOf = (config = '') => (validateJaasConfig(config) ? [] : [...jaasUsers(config).keys()])
+    const own = usersOf(text)
+    return own.length > 0 && usersOf(general).some(user => !own.includes(user)) ? intended : undefined
   }
   if (!meant || !LIMITS_CLIENTS.test(meant.name)) return undefined
   // A listener with SASL_SSL ignores the general setting for certificates.

@@ -27,7 +27,7 @@ import {
   PasswordAuthenticator,
 } from '../../security/password-authenticator.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
-import { jaasUsers } from '../../settings/jaas-users.ts'
+import { jaasUsers } from '../../settings/jaas.ts'
 import { hasSasl } from '../../settings/listeners.ts'
 import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from './admission.ts'
 

@@ -16,7 +16,7 @@ beforeEach(async () => {
     config: {
       'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
       'sasl.enabled.mechanisms': 'PLAIN',
-      'sasl.jaas.config': 'PlainLoginModule required user_alice="secret" user_bob="secret";',
+      'sasl.jaas.config': `PlainLoginModule required user_alice="secret" user_bob='secret' /* user_former="secret" */;`,
       'connection.failed.authentication.delay.ms': 0,
     },
   })
@@ -30,6 +30,11 @@ async function logIn(user: string, password = 'secret') {
   const authBytes = Buffer.from(`\0${user}\0${password}`)
   return { client, ...(await client.request(SaslAuthenticate, 2, { authBytes })) }
 }
+
+test('a user in a comment of sasl.jaas.config cannot log in', async () => {
+  expect((await logIn('former')).errorCode).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED)
+  expect((await logIn('bob')).errorCode).toBe(ErrorCode.NONE)
+})
 
 test('a request in the middle of a login gets the error in the form of its API', async () => {
   const { client } = live

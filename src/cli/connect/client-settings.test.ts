@@ -32,6 +32,12 @@ test('without options, connections are plain', async () => {
   expect(await read({}, { LOGGERHEAD_PASSWORD: 'for another cluster' })).toMatchObject({ login: undefined })
 })
 
+test('a login in sasl.jaas.config may have comments and single quotes', async () => {
+  const jaas = `${scram} required username='ann' password='milk' /* password="old" */;`
+  const { login } = await read({ property: [`sasl.jaas.config=${jaas}`] })
+  expect(login).toMatchObject({ user: 'ann', password: 'milk' })
+})
+
 test("reads the client.properties of Kafka's tools", async () => {
   const commandConfig = await fileWith(`
     security.protocol=SASL_SSL

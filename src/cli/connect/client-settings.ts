@@ -14,9 +14,9 @@
 
 import { unreadableText } from '../../base/file-permission.ts'
 import { readInputFile } from '../../base/node/input-file.ts'
+import { parseJaasConfig, validateJaasConfig } from '../../settings/jaas.ts'
 import { PropertiesError, parseProperties } from '../../settings/properties-file.ts'
 import { UsageError } from '../failure.ts'
-import { parseJaas } from './jaas.ts'
 
 /** The values of the options that say which cluster a command connects to, and how. */
 export interface ConnectFlags {
@@ -272,13 +272,14 @@ function entryOf(pair: string): Entry {
 function withJaasOptions(entry: Entry): readonly Entry[] {
   const [name, text, origin] = entry
   if (name !== 'sasl.jaas.config' || text === undefined) return [entry]
-  const { module, options } = parseJaas(text)
-  if (module === undefined)
+  const [module, second] = validateJaasConfig(text) ? [] : parseJaasConfig(text)
+  if (!module || second)
     throw new UsageError(
       `sasl.jaas.config (${origin}): must have the form MODULE required username="…" password="…";`,
     )
+  const { options } = module
   return [
-    ['sasl.login.module', module, origin],
+    ['sasl.login.module', module.name.split('.').at(-1), origin],
     ['sasl.username', options.get('username'), origin],
     ['sasl.password', options.get('password'), origin],
     ['sasl.tokenauth', options.get('tokenauth'), origin],
