@@ -1,6 +1,7 @@
 /** Generates `docs/reference/configuration.md` from the table of settings. */
 
 import { ACCEPTED_LOSS } from '../../src/cluster/partitions/loss-record.ts'
+import { FINISHED_RETENTION } from '../../src/protocol/queue-topics.ts'
 import { findUnit } from '../../src/protocol/setting-units.ts'
 import { allPorts, allSettings } from '../../src/services/catalogue.ts'
 import { parseEndpoint } from '../../src/services/endpoints.ts'
@@ -155,6 +156,11 @@ Change these with \`loggerhead config set topic NAME SETTING=VALUE\`. Most of th
 provides the default.
 
 ${topicTable(Object.keys(topicSettings))}
+
+This is the age at which [jobs](queues.md) expire once all share groups of the topic have finished them. -1 means never, and -2 means the
+broker's \`log.retention.ms\`:
+
+${topicTable([FINISHED_RETENTION])}
 
 These make the broker [validate records against the schema registry](schemas.md#record-validation):
 

@@ -1,16 +1,19 @@
 /** Describes the settings of each type of resource, as Kafka 4.4 reports them in DescribeConfigs. */
 
-import { ACCEPTED_LOSS } from '../cluster/partitions/loss-record.ts'
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'
 import { clientMetricsSettings } from './client-metrics-settings.ts'
 import { type EffectiveSettings, findDynamicSetting, isDynamic } from './effective-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
-import { isSchemaSetting } from './schema-settings.ts'
 import { type Setting, typeCodes } from './setting.ts'
-import { isSourceSetting } from './tiering/source-settings.ts'
-import { findTopicSetting, type TopicOverrides, topicDefaultText, topicSettings } from './topic-settings.ts'
+import {
+  findTopicSetting,
+  isBeyondKafka,
+  type TopicOverrides,
+  topicDefaultText,
+  topicSettings,
+} from './topic-settings.ts'
 
 /** Kafka's codes for the source of a value. */
 const ConfigSource = {
@@ -77,9 +80,7 @@ export function describeTopicConfigs(
   overrides: TopicOverrides,
   defaults: readonly DescribedConfig[] = [],
 ): DescribedConfig[] {
-  const beyondKafka = [...overrides.keys()].filter(
-    name => isSchemaSetting(name) || isSourceSetting(name) || name === ACCEPTED_LOSS,
-  )
+  const beyondKafka = [...overrides.keys()].filter(isBeyondKafka)
   return [...Object.keys(topicSettings), ...beyondKafka].map((name, index) => {
     const shared = defaults[index]
     if (shared && !overrides.has(name)) return shared
