@@ -7,6 +7,7 @@ import { dirname } from 'node:path'
 import { isError } from '../base/built-ins.ts'
 import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/disk.ts'
 import { findPermissionAdvice } from '../base/file-permission.ts'
+import { LocalPathError } from '../base/local-path.ts'
 import { formatAddress } from '../base/network.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
@@ -37,7 +38,7 @@ export class InputError extends Error {
 /** Returns the lines to print for an error, and the exit code. */
 export function cliFailureOf(error: unknown): CliFailure {
   if (error instanceof ConfigError) return { lines: error.problems, exitCode: 2 }
-  if (error instanceof UsageError || error instanceof UnitError)
+  if (error instanceof UsageError || error instanceof UnitError || error instanceof LocalPathError)
     return { lines: [error.message], exitCode: 2 }
   if (error instanceof InputError) return failed(error.message)
   if (error instanceof DataFolderError) return failed(error.message)

@@ -11,6 +11,7 @@ import type { Verbs } from './aliases/translate.ts'
 import { cliFailureOf } from './failure.ts'
 import { onBrokenPipe } from './output/broken-pipe.ts'
 import { withOwnCommand } from './own-command.ts'
+import { requireLocalPaths } from './path-arguments.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
 
 /** The headings of the help. */
@@ -144,6 +145,7 @@ function newProgram(terminal: Terminal, version: string): Command {
     .showSuggestionAfterError(true)
     .configureHelp({ optionDescription, subcommandTerm })
     .configureOutput({ outputError: () => {}, writeOut: text => void terminal.write(text) })
+    .hook('preAction', (_, command) => requireLocalPaths(command))
     .exitOverride()
 }
 

@@ -15,6 +15,7 @@ import type {
 } from '../disk.ts'
 import { hasCode } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
+import { requireLocalPath } from '../local-path.ts'
 import { BlockingFile } from './blocking-file.ts'
 import { OWNER_ONLY, retryingOn } from './file-calls.ts'
 import { lockFolder } from './folder-lock.ts'
@@ -76,6 +77,7 @@ export class NodeDisk implements Disk {
   }
 
   absolute(path: string): string {
+    requireLocalPath(path)
     return resolve(path)
   }
 
@@ -131,6 +133,7 @@ export class NodeDisk implements Disk {
   }
 
   async makeDirectory(path: string): Promise<void> {
+    requireLocalPath(path)
     await makeFolders(path)
   }
 

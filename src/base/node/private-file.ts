@@ -2,6 +2,7 @@
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { ignoreForeign } from '../disk.ts'
+import { requireLocalPath } from '../local-path.ts'
 import { OWNER_ONLY, retryingOn } from './file-calls.ts'
 import { NodeDisk } from './node-disk.ts'
 
@@ -15,6 +16,7 @@ export async function writePrivateFile(
   path: string,
   contents: string | AsyncIterable<Uint8Array>,
 ): Promise<void> {
+  requireLocalPath(path)
   const aside = `${path}.tmp`
   // The mode has no effect on a file that exists already, and a link must not be followed.
   await retrying(() => rm(aside, { force: true }))

@@ -1,4 +1,5 @@
 /** `loggerhead kv snapshot save` */
+import { requireLocalPath } from '../../../base/local-path.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { writePrivateFile } from '../../../base/node/private-file.ts'
 import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'
@@ -23,6 +24,7 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
   const [path] = args
   if (path === undefined || args.length > 1)
     throw badArguments('snapshot save expects one argument <filename>')
+  requireLocalPath(path, '<file>')
   const client = await session.connect()
   const summary = { version: '' }
   const progress = new ProgressLine(session.terminal, new NodeClock())
