@@ -4,6 +4,8 @@
  * First, every acknowledged record is moved from the journal to its segment. Then Loggerhead's own files are
  * removed, and Kafka's files are restored. After a crash, the same command finishes the work. Kafka's
  * metadata is as old as the import, so it does not contain later topics and settings.
+ *
+ * Nothing is changed if Kafka may lack records, because other brokers or an object store have them.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
@@ -13,9 +15,9 @@ import {
   findFolderOwner,
   listPartitionFolders,
   lockFolders,
+  type UsedFolder,
 } from '../../storage/directory/data-folder.ts'
 import { dryRunOnOverlay } from '../../storage/directory/dry-run.ts'
-import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
 import { emptyJournal } from '../../storage/directory/offline-directory.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import {
@@ -28,12 +30,15 @@ import {
 } from './kafka-files.ts'
 import { requireFolders } from './kafka-import.ts'
 import { readKafkaMetadata } from './kafka-metadata.ts'
+import { requireAllRecords } from './outside-records.ts'
 import { forgetShareEpochs } from './share-epochs.ts'
 
 export interface KafkaReturnOptions {
   disk: Disk
   clock: Clock
   roots: readonly string[]
+  /** Whether the records that are not in these folders are given up. */
+  isForced?: boolean | undefined
 }
 
 export interface KafkaReturnResult {
@@ -42,11 +47,12 @@ export interface KafkaReturnResult {
 }
 
 /** Makes imported folders usable for Kafka again. Throws a `DataFolderError` if this is not possible. */
-export async function returnToKafka({ disk, clock, roots }: KafkaReturnOptions): Promise<KafkaReturnResult> {
+export async function returnToKafka(options: KafkaReturnOptions): Promise<KafkaReturnResult> {
+  const { disk, clock, roots, isForced } = options
   await requireFolders(disk, roots)
   const locks = await lockFolders(disk, roots, 'loggerhead import --undo')
   try {
-    const ours: { root: string; identity: FolderIdentity }[] = []
+    const ours: UsedFolder[] = []
     const imported: string[] = []
     for (const root of roots) {
       const owner = await findFolderOwner(disk, root)
@@ -57,8 +63,11 @@ export async function returnToKafka({ disk, clock, roots }: KafkaReturnOptions):
     }
     if (imported.length === 0)
       throw new DataFolderError(`${roots.join(' and ')} already belongs to Apache Kafka.`)
-    for (const folder of ours) await dryRunOnOverlay(disk, overlay => settle(overlay, clock, folder))
-    for (const folder of ours) await settle(disk, clock, folder)
+    const used: UsedFolder[] = []
+    for (const folder of ours) if (!(await isHalfImported(disk, folder.root))) used.push(folder)
+    if (!isForced) await requireAllRecords({ disk, clock }, used)
+    for (const folder of used) await dryRunOnOverlay(disk, overlay => settle(overlay, clock, folder))
+    for (const folder of used) await settle(disk, clock, folder)
     const unknown = await findUnknownTopics(disk, roots)
     for (const root of await metadataFirst(disk, imported)) {
       await removeOwnFiles(disk, root)
@@ -86,12 +95,7 @@ async function metadataFirst(disk: Disk, roots: readonly string[]): Promise<stri
  * Moves all records from the journal to their segments. Throws if a partition is damaged, because the journal
  * may have the only copy of its last records.
  */
-async function settle(
-  disk: Disk,
-  clock: Clock,
-  folder: { root: string; identity: FolderIdentity },
-): Promise<void> {
-  if (await isHalfImported(disk, folder.root)) return
+async function settle(disk: Disk, clock: Clock, folder: UsedFolder): Promise<void> {
   const damaged = await emptyJournal({ disk, clock, ...folder })
   if (damaged.length === 0) return
   throw new DataFolderError(

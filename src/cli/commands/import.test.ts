@@ -3,13 +3,13 @@
  *
  * @module-tag system
  */
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
-import { createBroker } from '../../index.ts'
+import { createBroker, createCluster } from '../../index.ts'
 
 const LOG = '00000000000000000000.log'
 
@@ -43,6 +43,58 @@ test('import prints what it has taken over, and --undo what it has returned', as
     values: [],
     notes: { length: 1 },
   })
+})
+
+/** Imports a folder, and lets it grow into a cluster in which all three brokers have `golden`. */
+async function grow() {
+  const [imported, dataDir] = [await kafkaFolder(), await temporaryFolder()]
+  await json('import', imported)
+  await rename(imported, `${dataDir}/1`)
+  const cluster = await createCluster({ dataDir, dev: true })
+  onTestFinished(() => cluster.close())
+  const run = async (line: string) => {
+    const { code, notes } = await runCommand([...line.split(' '), '-b', cluster.brokers.join()])
+    expect(code, notes.join('\n')).toBe(0)
+  }
+  await run('cluster balance --replicas 3 --yes')
+  return { cluster, run, root: `${dataDir}/1` }
+}
+
+test('--undo refuses one broker of a cluster, and says what Kafka would lack', async () => {
+  const { cluster, run, root } = await grow()
+  await run('topic create elsewhere --replicas 1')
+  await run('cluster reassign start elsewhere --to 2')
+  await run('cluster reassign wait')
+  await cluster.stop(1)
+  await cluster.produce('golden', [{ value: 'missed' }])
+  await cluster.close()
+  const { code, notes } = await json('import', '--undo', root)
+  const losses = /brokers 2, 3.*all records of elsewhere-0\n.*newest records of .*golden-0.*--force/s
+  expect([code, notes.join('\n')]).toEqual([1, expect.stringMatching(losses)])
+  expect(await readFile(`${root}/meta.properties`, 'utf8')).toContain('oggerhead')
+  expect(await json('import', '--undo', '--force', root)).toMatchObject({ code: 0 })
+})
+
+test('--undo returns a broker whose cluster has been reduced to it', async () => {
+  const { cluster, run, root } = await grow()
+  await run('cluster drain 2,3 --fewer-replicas --yes')
+  await run('cluster remove 2,3 --yes')
+  await cluster.close()
+  expect(await json('import', '--undo', root)).toMatchObject({ code: 0, notes: [] })
+})
+
+test('--undo refuses a topic that has been tiered since the import', async () => {
+  const root = await kafkaFolder()
+  await json('import', root)
+  const config = {
+    'remote.log.storage.system.enable': true,
+    'loggerhead.remote.url': `file://${await temporaryFolder()}`,
+  }
+  const broker = await createBroker({ dataDir: root, config })
+  await runCommand(['topic', 'alter', 'golden', '--set', 'remote.storage.enable=true', '-b', broker.address])
+  await broker.close()
+  const notes = [expect.stringContaining('the records of golden that are only in the object store')]
+  expect(await json('import', '--undo', root)).toMatchObject({ code: 1, notes })
 })
 
 test('repair cuts a partition at the position that check reports', async () => {

@@ -2,7 +2,6 @@
  * `loggerhead import [DIR…]`: prepares the data folders of a stopped Apache Kafka for Loggerhead, or returns
  * them to Kafka.
  */
-import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { METADATA_FOLDER } from '../../backup/kafka-import/kafka-files.ts'
 import type { KafkaImportResult } from '../../backup/kafka-import/kafka-import.ts'
@@ -23,6 +22,7 @@ import type { Terminal } from '../terminal.ts'
 interface ImportCommandOptions extends RootOptions {
   config: string[]
   undo?: boolean
+  force?: boolean
   json?: boolean
 }
 
@@ -48,6 +48,10 @@ export function register(program: Command, terminal: Terminal): void {
       [],
     )
     .option('--undo', 'return the directories to Kafka, including records written since the import')
+    .option(
+      '--force',
+      'with --undo: give up the records that are only on other brokers or in an object store',
+    )
     .addOption(asRootOption())
     .option('--json', 'print JSON')
     .addHelpText('after', examples)
@@ -66,17 +70,19 @@ async function importFolders(
     throw new UsageError(
       "import: specify the directories in Kafka's log.dirs, or its server.properties with --config",
     )
-  const roots = (dirs.length > 0 ? dirs : config.logDirs).map(dir => resolve(dir))
+  if (options.force && !options.undo) throw new UsageError('--force requires --undo')
+  const disk = new NodeDisk()
+  const roots = (dirs.length > 0 ? dirs : config.logDirs).map(dir => disk.absolute(dir))
   const metadataDir = hasConfig ? config.text('metadata.log.dir') : null
-  const metadataRoot = metadataDir ? resolve(metadataDir) : undefined
+  const metadataRoot = metadataDir ? disk.absolute(metadataDir) : undefined
   const allRoots = [...new Set([...roots, metadataRoot ?? []].flat())]
   await leaveRoot({ terminal, options }, allRoots)
-  const world = { disk: new NodeDisk(), clock: new NodeClock(), roots }
+  const world = { disk, clock: new NodeClock(), roots }
   if (options.undo) {
     const { returnToKafka } = await import('../../backup/kafka-import/kafka-return.ts')
     const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
     for (const root of roots) await requireKnownLevel(world, root)
-    const { unknown } = await returnToKafka(world)
+    const { unknown } = await returnToKafka({ ...world, isForced: options.force })
     return printResult({ terminal, options }, { roots, unknown }, () => returnedLines(roots, unknown))
   }
   const { importKafka } = await import('../../backup/kafka-import/kafka-import.ts')
