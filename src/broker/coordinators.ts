@@ -9,6 +9,7 @@ import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { withEvent } from './groups/event-logger.ts'
 import type { StateEngines } from './groups/state-engines.ts'
 import type { RebalanceTimes } from './metrics/group-metrics.ts'
+import { JobExpiry } from './share-groups/job-expiry.ts'
 import { openShareGroups, type ShareGroupParts } from './share-groups/open-share-groups.ts'
 import { openTransactions, type TransactionParts } from './transactions/open-transactions.ts'
 
@@ -51,8 +52,9 @@ export function openCoordinators(parts: CoordinatorParts) {
   owners.add(transactionsTopic, transactions.runtime)
   owners.add(shareStateTopic, shareGroups.coordinator.runtime)
   cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
+  const jobExpiry = new JobExpiry({ ...parts, groups, states: shareGroups.states })
   const close = () => {
-    for (const part of [hanging, transactions, groups, shareGroups]) part.close()
+    for (const part of [jobExpiry, hanging, transactions, groups, shareGroups]) part.close()
   }
-  return { groups, transactions, participants, shareGroups, close }
+  return { groups, transactions, participants, shareGroups, jobExpiry, close }
 }

@@ -1,5 +1,6 @@
 import kafkajs from 'kafkajs'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../test/support/clients/command-line.ts'
 import { fetchOnce, startLiveBroker, temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { type Contents, createBroker, createCluster, type NewRecord, type TopicSettings } from '../index.ts'
 import { lastOffsetOf } from '../protocol/record-batch.ts'
@@ -294,4 +295,22 @@ describe('both helpers', () => {
     await cluster.compact('prices')
     expect(await read(cluster)).toBe('c=1')
   })
+})
+
+test('applyRetention deletes only the old jobs that all share groups have finished', system, async () => {
+  const config: TopicSettings = { 'retention.ms': -1, 'loggerhead.finished.retention.ms': '1h' }
+  await using cluster = await createCluster(withPrices(config))
+  const finishUpTo = async (group: string, offset: number) => {
+    const line = `group seek ${group} --share --topics prices --to ${offset} -b ${cluster.brokers.join()}`
+    const { code, notes } = await runCommand(line.split(' '))
+    expect(code, notes.join()).toBe(0)
+  }
+  const left = () => cluster.applyRetention('prices').then(() => read(cluster))
+  await write(cluster, 'a=1! b=1! c=1! d=1')
+  expect(await left()).toBe('a=1 b=1 c=1 d=1')
+  await finishUpTo('slow', 1)
+  await finishUpTo('fast', 4)
+  expect(await left()).toBe('b=1 c=1 d=1')
+  await finishUpTo('slow', 4)
+  expect(await left()).toBe('d=1')
 })

@@ -37,6 +37,7 @@ export function compactTopic(nodes: LiveNodes, name: string): Promise<void> {
 export function applyRetention(nodes: LiveNodes, name: string): Promise<void> {
   return onEachPartition(nodes, name, async ({ partition, context }, replicas) => {
     if (!partition.log.settings.isDeleted) throw wrongPolicy(name, 'delete', 'compact')
+    await context.jobExpiry.runOn(partition)
     const startOffset = await findFirstKept(partition, context.time)
     if (startOffset > partition.logStartOffset) await partition.deleteRecordsBefore(startOffset)
     await untilAll(nodes, replicas, one => one.partition.logStartOffset >= startOffset)

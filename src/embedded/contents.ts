@@ -121,8 +121,9 @@ export interface Contents extends Waits {
   compact(topic: string): Promise<void>
   /**
    * Immediately deletes the records that exceed `retention.ms` or `retention.bytes` in each partition, and
-   * resolves once consumers can see the result. A record's age is based on its timestamp. Throws a
-   * `KafkaError` if the topic does not exist, is internal, or its `cleanup.policy` does not include `delete`.
+   * the finished jobs that exceed `loggerhead.finished.retention.ms`. Resolves once consumers can see the
+   * result. A record's age is based on its timestamp. Throws a `KafkaError` if the topic does not exist, is
+   * internal, or its `cleanup.policy` does not include `delete`.
    *
    * @example
    * ```ts

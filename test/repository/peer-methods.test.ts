@@ -82,6 +82,7 @@ test('the list has every method', () => {
       "replicated-log.query",
       "replicated-log.readIndex",
       "service-clients.deliver",
+      "share-groups.findReaders",
       "share-groups.verifyQueue",
       "shared-log.read",
       "shared-log.readIndex",

@@ -39,6 +39,7 @@ import type { FetchSessionPartition, FetchSessions } from '../fetching/fetch-ses
 import type { AckDeadlines } from '../requests/ack-deadlines.ts'
 import type { AppendTraces } from '../requests/append-traces.ts'
 import type { AnyBody, BrokerCore, PendingResponse, RequestContext } from '../requests/request-context.ts'
+import type { JobExpiry } from '../share-groups/job-expiry.ts'
 import type { ShareGroupRuntime } from '../share-groups/open-share-groups.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { TransactionParticipants } from '../transactions/transaction-participants.ts'
@@ -64,6 +65,7 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   /** Connects transactions with the partitions in which they write. */
   readonly participants: TransactionParticipants
   readonly shareGroups: ShareGroupRuntime
+  readonly jobExpiry: Pick<JobExpiry, 'runOn' | 'problem'>
   readonly fetchSessions: FetchSessions
   readonly store: LazyKvNode
   /** The state machines of the internal topics that services have added. */

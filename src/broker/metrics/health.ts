@@ -69,7 +69,7 @@ export function reasonsOf(checks: readonly HealthCheck[]): Record<'name' | 'reas
 
 /** Lists the problems with which the broker stays ready, so that a rollout can go on and fix them. */
 function warningsOf(parts: HealthSources): [name: string, reason: string | undefined][] {
-  const { cluster, directories, space, agreement, time, store } = parts.context
+  const { cluster, directories, space, agreement, time, store, jobExpiry } = parts.context
   const damaged = namesOfLogs(directories, log => !log.damagedSegments.isEmpty)
   return [
     ['segments', damaged && `corrupt and not repaired yet: ${damaged}`],
@@ -85,6 +85,7 @@ function warningsOf(parts: HealthSources): [name: string, reason: string | undef
     ['syncs', findUnsynced(parts)],
     ['regions', store.problem],
     ['groups', parts.overtaken.problem],
+    ['queue retention', jobExpiry.problem],
     ['installation', parts.installation.problem],
     ...parts.losses.warnings,
   ]

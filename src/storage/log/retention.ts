@@ -55,6 +55,9 @@ export async function findExpiredSegments(
   const { settings } = log
   if (!settings.tier) {
     if (!settings.isDeleted) return { startOffset: log.startOffset, needsRoll: false }
+    // The start of a queue moves without this scan. Its last jobs must leave the disk even if no more come.
+    if (settings.finishedRetentionMs !== undefined && log.startOffset === log.endOffset)
+      return { startOffset: log.startOffset, needsRoll: (log.active?.sizeBytes ?? 0) > 0 }
     return findExpiredBelow(Number.POSITIVE_INFINITY, settings.retentionBytes, log, ageOf, firstSeen)
   }
   const bytesMax = isUrgent ? 0 : settings.tier.local.retentionBytes
