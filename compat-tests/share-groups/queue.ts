@@ -118,6 +118,9 @@ export async function stored(admin: Admin, topic: string): Promise<BatchRecord[]
   return recordsIn(responses[0]!.partitions[0]!.records)
 }
 
+/** The header that only Loggerhead writes. */
+const OWN_HEADER = '__dlq.errors.topic.id'
+
 /** Waits until `dlq.a` has `count` dead letters, and returns them. */
 export async function deadLetters(admin: Admin, count: number) {
   const letters = await until(`${count} dead letters`, async () => {
@@ -128,10 +131,12 @@ export async function deadLetters(admin: Admin, count: number) {
     key: key && String(key),
     value: value && String(value),
     headers: Object.fromEntries(
-      headers.map(one => [
-        String(one.key).replace('__dlq.errors.', 'dlq-'),
-        String(one.value).replace(admin.group, 'GROUP'),
-      ]),
+      headers
+        .filter(({ key }) => String(key) !== OWN_HEADER)
+        .map(one => [
+          String(one.key).replace('__dlq.errors.', 'dlq-'),
+          String(one.value).replace(admin.group, 'GROUP'),
+        ]),
     ),
   }))
 }

@@ -11,6 +11,9 @@ export const FINISHED_RETENTION = 'loggerhead.finished.retention.ms'
 /** The value of `FINISHED_RETENTION` that stands for the brokers' default of `retention.ms`. */
 export const BROKER_RETENTION = -2
 
+/** The topic setting that allows share groups to write their dead letters to a topic. */
+export const DEAD_LETTER_CONSENT = 'errors.deadletterqueue.group.enable'
+
 /** The settings with which a topic keeps every record, whatever the brokers' defaults are. */
 export const KEEP_ALL_CONFIGS: ReadonlyMap<string, string> = new Map([
   ['cleanup.policy', 'delete'],

@@ -8,6 +8,7 @@ import { ErrorCode, errorFromCode, KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
+import { DEAD_LETTER_CONSENT, KEEP_ALL_CONFIGS } from '../../protocol/queue-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { IgnoredSettings } from '../../settings/effective-settings.ts'
@@ -135,7 +136,10 @@ export class TopicCreation implements TopicAdmin {
   }
 
   #parseSettings({ name, configs, partitions, assignments }: RequestedTopic): TopicOverrides {
-    const wanted = parseTopicSettings(this.#settings, configs)
+    const given = parseTopicSettings(this.#settings, configs)
+    // A dead letter waits for a person, who may take longer than the brokers' retention.
+    const wanted =
+      given.get(DEAD_LETTER_CONSENT) === 'true' ? new Map([...KEEP_ALL_CONFIGS, ...given]) : given
     if (name === SCHEMAS_TOPIC) {
       requireCompaction(name, wanted)
       if (Math.max(partitions, [...assignments].length) > 1)

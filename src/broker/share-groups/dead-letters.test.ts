@@ -56,6 +56,7 @@ test('a letter on another broker has the record with its own headers, but not th
       '__dlq.errors.group=g',
       '__dlq.errors.delivery.count=1',
       '__dlq.errors.message=Offset rejected by client.',
+      `__dlq.errors.topic.id=${fixture.topicId}`,
     ])
     expect(await fixture.offsets()).toEqual(['from 1, lag 0'])
   }))
@@ -120,6 +121,7 @@ test('writes letters only for the rejected records of batches, and creates the t
         [1, 3, 4, 5, 19],
         ['from 20, lag 0'],
       ])
+      expect(fixture.cluster.partitionOn(1, 'dlq.jobs').log.settings.retentionMs).toBe(-1)
     },
   ))
 
@@ -172,7 +174,7 @@ test('copies very many headers without decoding them', () =>
     await rejectAll(fixture, 0)
     await fixture.cluster.pause(1_000)
     expect(decoding).not.toHaveBeenCalled()
-    expect((await fixture.read('dlq.jobs'))[0]!.headers).toHaveLength(1_006)
+    expect((await fixture.read('dlq.jobs'))[0]!.headers).toHaveLength(1_007)
   }))
 
 const SECURED = {

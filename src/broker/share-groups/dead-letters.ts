@@ -20,6 +20,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { InFlightRange, InFlightState } from '../../coordinator/delivery/in-flight-ranges.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
+import { DEAD_LETTER_CONSENT } from '../../protocol/queue-topics.ts'
 import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
@@ -84,7 +85,6 @@ interface TopicRules {
 }
 
 const HEADER_PREFIX = '__dlq.errors.'
-const CONSENT = 'errors.deadletterqueue.group.enable'
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const READ_BYTES = 16 << 10
@@ -228,16 +228,18 @@ export class DeadLetters {
     const prefix = settings.value(PREFIX) ?? ''
     if (!name.startsWith(prefix)) refuse(`the name ${name} must start with ${prefix}, the value of ${PREFIX}`)
     const present = cluster.metadata.findTopic(name)
-    if (!present && !settings.value(AUTO_CREATE)) refuse(`create the topic ${name} with ${CONSENT}=true`)
+    if (!present && !settings.value(AUTO_CREATE))
+      refuse(`create the topic ${name} with ${DEAD_LETTER_CONSENT}=true`)
     this.#requireRights(source, copies)
     const topic =
       present ??
       (await topicCreation.createOnUse(name, {
         owner: runAs && ownerOf(runAs.user),
-        configs: [{ name: CONSENT, value: 'true' }],
+        configs: [{ name: DEAD_LETTER_CONSENT, value: 'true' }],
       }))
-    const consents = cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name).get(CONSENT) === 'true'
-    return consents ? topic : refuse(`set ${CONSENT}=true for the topic ${name}`)
+    const consents =
+      cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name).get(DEAD_LETTER_CONSENT) === 'true'
+    return consents ? topic : refuse(`set ${DEAD_LETTER_CONSENT}=true for the topic ${name}`)
   }
 
   async #send(source: DeadLetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {
@@ -347,6 +349,8 @@ function letterOf(
     group: groupId,
     'delivery.count': status.count,
     message: status.label,
+    // Kafka lacks this one. Without it, the offset could be that of a later topic with the same name.
+    'topic.id': partition.topicId,
   }
   const own = Object.entries(facts).map(([name, fact]) => ({
     key: HEADER_PREFIX + name,

@@ -1,5 +1,5 @@
 /** `loggerhead group …`: shows groups, moves their offsets, sends dead letters back, and deletes groups. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { withDeleteOptions } from '../confirm.ts'
 import { clusterAction } from '../connect/cluster-flags.ts'
 import type { Terminal } from '../terminal.ts'
@@ -81,5 +81,11 @@ function redriveCommand(group: Command): Command {
     .argument('<group>', 'the share group')
     .option('--to <topic>', 'send them to this topic instead')
     .option('--force', 'send them even if other groups consume those topics and will receive them again')
+    .addOption(
+      new Option(
+        '--unverified <action>',
+        'what to do with dead letters that have neither a copy nor a topic id (default: stop)',
+      ).choices(['send', 'skip']),
+    )
     .option('--dry', 'count the dead letters without sending them')
 }

@@ -7,6 +7,8 @@ import type { BatchRecord } from '../../protocol/record.ts'
 export interface DeadLetter {
   /** The place of the record that has failed. */
   readonly topic: string
+  /** Only Loggerhead writes it. A topic that was created again has another id, and other records. */
+  readonly topicId: string | undefined
   readonly partition: number | undefined
   readonly offset: number | undefined
   readonly writer: 'Kafka' | 'Connect' | 'Spring'
@@ -46,8 +48,11 @@ export function parseDeadLetter({ key, value, headers, timestamp }: BatchRecord)
   const topic = field(`${place}topic`)?.toString()
   if (!topic) return undefined
   const own = headers.filter((_, index) => !names[index]!.startsWith(all))
+  // An id before the name was left over from the record's earlier failure.
+  const hasId = names.lastIndexOf(`${place}topic.id`) > names.lastIndexOf(`${place}topic`)
   return {
     topic,
+    topicId: hasId ? field(`${place}topic.id`)?.toString() : undefined,
     partition: numberOf(field(`${place}partition`)),
     offset: numberOf(field(`${place}offset`)),
     writer,
@@ -58,9 +63,29 @@ export function parseDeadLetter({ key, value, headers, timestamp }: BatchRecord)
   }
 }
 
-/** A letter names its topic, and not the topic's id. A topic that was created again has other records. */
-export function isRecordOf({ copy, timestamp }: DeadLetter, record: BatchRecord): boolean {
-  if (!copy) return record.timestamp <= timestamp + CLOCK_SKEW_MS
+/** Returns whether nothing in a letter tells its record from one of a later topic with the same name. */
+export function isUnverified({ topicId, copy }: DeadLetter): boolean {
+  return topicId === undefined && !copy
+}
+
+/**
+ * Returns whether the record at a letter's offset, in the topic with this id, is the one that has failed. For
+ * an unverified letter, it can only rule out a record that is clearly younger.
+ */
+export function isRecordOf(letter: DeadLetter, record: BatchRecord, topicId: string): boolean {
+  const { copy } = letter
   const isSame = (a: Buffer | null, b: Buffer | null) => (a && b ? a.equals(b) : a === b)
-  return isSame(copy.key, record.key) && isSame(copy.value, record.value)
+  if (copy && !(isSame(copy.key, record.key) && isSame(copy.value, record.value))) return false
+  if (letter.topicId !== undefined) return letter.topicId === topicId
+  // A copy with headers is whole, and so it is safer than a record with the same key and value.
+  return !copy?.headers.length && record.timestamp <= letter.timestamp + CLOCK_SKEW_MS
+}
+
+/** Says why there is nothing to send for a letter without a copy. `topicId` is the present id of its topic. */
+export function missingRecordText(letter: DeadLetter, topicId: string): string {
+  const isRecreated = letter.topicId !== undefined && letter.topicId !== topicId
+  const cause = isRecreated
+    ? 'its topic was deleted and created again'
+    : 'the record is no longer in its topic'
+  return `${cause}, and the dead letter contains no copy`
 }

@@ -36,7 +36,9 @@ export interface ShownRecord {
   readonly headerCount: number
   /** The attributes of a CloudEvent, in binary or in structured mode. */
   readonly event: Partial<Record<(typeof ATTRIBUTES)[number], string>> | undefined
-  readonly letter: Pick<DeadLetter, 'writer' | 'topic' | 'partition' | 'offset' | 'reason'> | undefined
+  readonly letter:
+    | Pick<DeadLetter, 'writer' | 'topic' | 'topicId' | 'partition' | 'offset' | 'reason'>
+    | undefined
 }
 
 const LENGTH_MAX = 64 << 10
@@ -63,6 +65,7 @@ export function showRecord(
     letter: letter && {
       writer: letter.writer,
       topic: letter.topic.slice(0, FIELD_LENGTH_MAX),
+      topicId: letter.topicId?.slice(0, FIELD_LENGTH_MAX),
       partition: letter.partition,
       offset: letter.offset,
       reason: letter.reason?.slice(0, FIELD_LENGTH_MAX),

@@ -12,6 +12,10 @@ const ABSENCES = {
     'This record has been deleted',
     'Retention or an operator has moved the log start offset past it.',
   ],
+  recreated: [
+    'This record has been deleted',
+    'Its topic was deleted. The present topic with this name has other records.',
+  ],
   remote: [
     'This offset is in tiered storage',
     'It is no longer on the brokers’ disks, but consumers can still read it.',
@@ -30,9 +34,9 @@ const ABSENCES = {
 const CELLS_MAX = 40
 
 export default function Record() {
-  const { topic, partition = '0', offset } = useView().parameters
+  const { topic, topicId, partition = '0', offset } = useView().parameters
   if (topic !== undefined && offset !== undefined)
-    return <OneRecord topic={topic} partition={Number(partition)} offset={Number(offset)} />
+    return <OneRecord topic={topic} topicId={topicId} partition={Number(partition)} offset={Number(offset)} />
   return (
     <Page title="Record trace">
       <Empty icon="records" title="Choose a record">
@@ -42,9 +46,9 @@ export default function Record() {
   )
 }
 
-function OneRecord(address: Address) {
+function OneRecord({ topicId, ...address }: Address & { topicId: string | undefined }) {
   const { topic, partition, offset } = address
-  const query = useLive('GET /record/way', { topic, partition, offset }, 1_000)
+  const query = useLive('GET /record/way', { topic, topicId, partition, offset }, 1_000)
   return (
     <Page
       title="Record trace"

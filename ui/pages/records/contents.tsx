@@ -50,6 +50,7 @@ export function RecordContents({ topic, record }: { topic: string; record: Shown
             <a
               href={href('record', {
                 topic: letter.topic,
+                topicId: letter.topicId,
                 partition: letter.partition,
                 offset: letter.offset,
               })}

@@ -37,7 +37,8 @@ export class OriginalRecords {
   async find(letter: GroupDeadLetter): Promise<BatchRecord | undefined> {
     const record =
       this.#fetched.get(topicPartitionKey(letter))?.get(letter.offset) ?? (await this.#fetch(letter))
-    return record && isRecordOf(letter, record) ? record : undefined
+    const topicId = this.#client.view.topicIdOf(letter.topic)
+    return record && isRecordOf(letter, record, topicId) ? record : undefined
   }
 
   async #fetch({ topic, partition, offset }: GroupDeadLetter): Promise<BatchRecord | undefined> {

@@ -8,6 +8,7 @@
  * group also gets the records of an aborted one.
  */
 import { ensureEntry } from '../../../base/collections/maps.ts'
+import { crc32c } from '../../../base/crc32c.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
 import { acquireGroupLock, type GroupLock } from '../../../client/group-lock.ts'
 import type { PartitionOffset } from '../../../client/group-offsets.ts'
@@ -16,6 +17,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { PartitionFetcher, type ReadBatch } from '../../../client/partition-fetcher.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
+import { isUnverified, missingRecordText } from '../../../client/records/dead-letter.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -32,6 +34,7 @@ import { deadLetterOfGroup, type GroupDeadLetter, OriginalRecords } from './dead
 interface RedriveOptions extends ClusterFlags {
   to?: string
   force?: boolean
+  unverified?: 'send' | 'skip'
   dry?: boolean
 }
 
@@ -102,6 +105,17 @@ async function sendLetters(
   )
 }
 
+function placeOf({ topic, partition, offset }: GroupDeadLetter): string {
+  return `${topic}-${partition}@${offset}`
+}
+
+/** Tells apart the records that have had the same place, in topics of the same name. */
+function identityOf(letter: GroupDeadLetter): string {
+  const { topicId, copy } = letter
+  const checksums = () => [copy?.key, copy?.value].map(bytes => bytes && crc32c(bytes, 0, bytes.length))
+  return `${placeOf(letter)} ${topicId ?? checksums()}`
+}
+
 /** `topics` are those that the group reads. */
 type Task = RedriveOptions & { readonly group: string; readonly topics: ReadonlySet<string> }
 
@@ -113,7 +127,7 @@ class Redrive {
   readonly #task: Task
   readonly #producer: Producer
   readonly #originals: OriginalRecords
-  /** The places of the records so far. After a change of leader, a broker may write a letter twice. */
+  /** The identities of the records so far. After a change of leader, a broker may write a letter twice. */
   readonly #seen = new Set<string>()
   readonly #checkedTargets = new Set<string>()
 
@@ -127,19 +141,28 @@ class Redrive {
 
   /** Resolves when the records of these letters are stored. */
   async send({ records }: ReadBatch): Promise<void> {
-    const { group, topics, to } = this.#task
+    const { group, topics, to, unverified } = this.#task
     const letters = records.flatMap(record => deadLetterOfGroup(record, group) ?? [])
-    for (const { topic } of letters) if (topics.has(topic)) await this.#check(to ?? topic)
+    for (const letter of letters.filter(({ topic }) => topics.has(topic))) {
+      await this.#check(to ?? letter.topic)
+      // A skipped letter is behind the bookmark, so the user must choose before the run goes on.
+      if (isUnverified(letter) && !unverified)
+        throw new InputError(
+          `the dead letter for ${placeOf(letter)} contains neither a copy nor the id of its topic, so that ` +
+            `offset may now hold an unrelated record: add --unverified send if ${letter.topic} was not ` +
+            'created again since, or else --unverified skip',
+        )
+    }
     for (const letter of letters) {
-      const { topic, partition, offset } = letter
-      const place = `${topic}-${partition}@${offset}`
-      if (this.#seen.has(place)) continue
-      this.#seen.add(place)
+      const { topic } = letter
+      const identity = identityOf(letter)
+      if (this.#seen.has(identity)) continue
+      this.#seen.add(identity)
       const count = ensureEntry(this.counts, topic, () => ({ topic, sent: 0, skipped: 0 }))
       const obstacle = await this.#sendOne(letter)
       count[obstacle ? 'skipped' : 'sent']++
       if (!obstacle) continue
-      this.#terminal.note(`skipped ${place}: ${obstacle}`)
+      this.#terminal.note(`skipped ${placeOf(letter)}: ${obstacle}`)
       this.#terminal.exit(1)
     }
     await this.#producer.flush()
@@ -147,11 +170,13 @@ class Redrive {
 
   /** Returns the reason if the letter cannot be sent. */
   async #sendOne(letter: GroupDeadLetter): Promise<string | undefined> {
-    const { group, topics, to, dry } = this.#task
+    const { group, topics, to, dry, unverified } = this.#task
     // Anybody who may write to the dead-letter topic chooses what a letter says.
     if (!topics.has(letter.topic)) return `${group} does not consume this topic`
+    if (isUnverified(letter) && unverified !== 'send')
+      return 'the dead letter contains neither a copy nor the id of its topic'
     const record = (await this.#originals.find(letter)) ?? letter.copy
-    if (!record) return 'the record is no longer in its topic, and the dead letter contains no copy'
+    if (!record) return missingRecordText(letter, this.#client.view.topicIdOf(letter.topic))
     if (dry) return undefined
     const own = record.headers.filter(({ key }) => String(key) !== GROUP_HEADER)
     const outgoing = {

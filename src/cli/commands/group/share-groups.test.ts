@@ -31,6 +31,13 @@ async function start(settings = '') {
   return { broker, cli, lines, json, reject, sentAgain }
 }
 
+/** Returns a dead letter as Apache Kafka writes it, which has no id of its topic. */
+function letterOf(group: string, topic: string, offset: number, copy: string | null = null) {
+  const facts = Object.entries({ group, topic, partition: 0, offset })
+  const headers = Object.fromEntries(facts.map(([name, fact]) => [`__dlq.errors.${name}`, String(fact)]))
+  return { value: copy, headers }
+}
+
 test('consume --share accepts or releases what it prints, and locks nothing else', async () => {
   const { lines, json } = await start()
   expect(await lines('consume mails --share mailer -n 1 --release -f %v,%c\\n')).toEqual(['a,1'])
@@ -158,19 +165,11 @@ test('redrive skips lost records, forged letters, double letters and those of ot
   const { broker, cli, lines, reject, sentAgain } = await start()
   await reject(2)
   await lines('topic trim mails -o 1')
-  const letter = (group: string, topic: string, offset: string) => ({
-    value: 'copy',
-    headers: Object.fromEntries(
-      Object.entries({ group, topic, partition: '0', offset }).map(([name, text]) => [
-        `__dlq.errors.${name}`,
-        text,
-      ]),
-    ),
-  })
+  const [, second] = await broker.records('dlq.mails')
   await broker.produce('dlq.mails', [
-    letter('mailer', 'mails', '1'),
-    letter('other', 'mails', '2'),
-    letter('mailer', 'retries', '0'),
+    { value: null, headers: second!.headers as Record<string, string> },
+    letterOf('other', 'mails', 2, 'copy'),
+    letterOf('mailer', 'retries', 0, 'copy'),
   ])
   expect(await cli('group redrive mailer')).toMatchObject({
     code: 1,
@@ -180,6 +179,64 @@ test('redrive skips lost records, forged letters, double letters and those of ot
     ],
   })
   expect([await sentAgain(), await broker.records('retries')]).toEqual([['b'], []])
+})
+
+test.each([
+  [
+    false,
+    ['unrelated', 'x', 'x'],
+    ['skipped mails-0@0: its topic was deleted and created again, and the dead letter contains no copy'],
+  ],
+  [true, ['unrelated', 'x', 'a', 'x'], []],
+])(
+  'redrive sends no record of a recreated topic for an old letter (copies: %s)',
+  async (copies, values, notes) => {
+    const { broker, cli, lines, reject } = await start(`errors.deadletterqueue.copy.record.enable=${copies}`)
+    await reject(1)
+    await broker.deleteTopic('mails')
+    await broker.createTopic('mails')
+    await broker.produce('mails', [{ value: 'unrelated' }, { value: 'x' }])
+    await lines('consume mails --share mailer -n 1')
+    await reject(1)
+    expect(await cli('group redrive mailer')).toMatchObject({ code: notes.length, notes })
+    expect((await broker.records('mails')).map(({ value }) => value)).toEqual(values)
+  },
+)
+
+test('redrive sends the copies of different records that have had the same offset', async () => {
+  const { broker, lines, sentAgain } = await start()
+  await lines('consume mails --share mailer -n 1')
+  await broker.produce(
+    'dlq.mails',
+    ['x', 'y', 'x'].map(copy => letterOf('mailer', 'mails', 0, copy)),
+  )
+  await lines('group redrive mailer')
+  expect(await sentAgain()).toEqual(['x', 'y'])
+})
+
+test('redrive stops at a letter with neither a copy nor a topic id, until the user chooses', async () => {
+  const { broker, cli, lines, sentAgain } = await start()
+  await lines('consume mails --share mailer -n 1')
+  await broker.produce('dlq.mails', [letterOf('mailer', 'mails', 0)])
+  const notes = [expect.stringContaining('mails-0@0 contains neither a copy nor the id of its topic')]
+  expect([await cli('group redrive mailer'), await sentAgain()]).toMatchObject([{ code: 1, notes }, []])
+  await lines('group redrive mailer --unverified send')
+  await broker.produce('dlq.mails', [letterOf('mailer', 'mails', 1)])
+  expect((await cli('group redrive mailer --unverified skip')).code).toBe(1)
+  await lines('group redrive mailer')
+  expect(await sentAgain()).toEqual(['a'])
+})
+
+test('a new dead-letter topic keeps its letters, unless it was given a retention', async () => {
+  const { broker, lines } = await start()
+  await lines('topic create dlq.brief -c errors.deadletterqueue.group.enable=true -c retention.ms=1000')
+  const lengths: number[] = []
+  for (const topic of ['dlq.mails', 'dlq.brief']) {
+    await broker.produce(topic, [{ value: 'letter', timestamp: Date.now() - 8 * 86_400_000 }])
+    await broker.applyRetention(topic)
+    lengths.push((await broker.records(topic)).length)
+  }
+  expect(lengths).toEqual([1, 0])
 })
 
 test('redrive compresses a large record, and skips one that is still too large', async () => {

@@ -129,6 +129,7 @@ test('writes dead letters, and sends them and old events again with their ids, a
     await cluster.pause(1_000)
     const letters = await storedRecords(cluster.client, 'dlq.billing')
     expect(letters.map(({ value }) => value)).toEqual(['c', 'b'])
+    expect(cluster.partitionOn(1, 'dlq.billing').log.settings.retentionMs).toBe(-1)
     expect(letters[1]!.headers).toMatchObject({
       '__dlq.errors.topic': 'orders',
       '__dlq.errors.partition': '0',

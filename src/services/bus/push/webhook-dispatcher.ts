@@ -3,6 +3,7 @@
  */
 
 import { createTopics, waitForMetadata } from '../../../client/topics.ts'
+import { KEEP_ALL_CONFIGS } from '../../../protocol/queue-topics.ts'
 import { payloadBytesOf } from '../../../protocol/record.ts'
 import { type Bus, withPrincipalClient } from '../core/context.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
@@ -19,7 +20,7 @@ const ATTEMPTS_MAX = 100
 const RESPONSE_BYTES_MAX = 256
 export const TEST_MS_MAX = 15_000
 /** A dead letter is larger than its event, which may have had the largest size that its topic allows. */
-const DEAD_LETTER_CONFIGS = new Map([['max.message.bytes', String(32 << 20)]])
+const DEAD_LETTER_CONFIGS = new Map([...KEEP_ALL_CONFIGS, ['max.message.bytes', String(32 << 20)]])
 
 type Noted = Omit<DeliveryAttempt, 'time'> & { readonly timeMs: number }
 

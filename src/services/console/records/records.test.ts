@@ -500,6 +500,31 @@ test('an import fits a topic for small batches, and says that a refused one may 
     expect((await search(fixture, { topic: 't', limit: 1 })).values).toEqual(['x'])
   }))
 
+test('a dead letter without a copy is sent back only if it has the present id of its topic', () =>
+  ConsoleFixture.play(async fixture => {
+    for (const topic of ['orders', 'letters']) await fixture.createTopic(topic)
+    await fixture.produce('orders', ['unrelated'])
+    const place = { topic: 'orders', partition: '0', offset: '0' }
+    const { topicId } = fixture.cluster.partitionOn(1, 'orders')
+    const letters = [{ ...place, 'topic.id': 'A'.repeat(22) }, place, { 'topic.id': topicId, ...place }]
+    await produce(
+      fixture,
+      'letters',
+      letters.map(facts => ({
+        value: null,
+        headers: Object.entries(facts).map(([name, value]) => ({ key: `__dlq.errors.${name}`, value })),
+      })),
+    )
+    const places = letters.map((_, offset) => ({ partition: 0, offset }))
+    const unverified = { reason: expect.stringContaining('neither a copy nor the id of its topic') }
+    expect(
+      await fixture.call('POST /records/send-back', { topic: 'letters', letters: places }),
+    ).toMatchObject({
+      sent: 0,
+      unsent: [{ reason: expect.stringContaining('was deleted and created again') }, unverified, unverified],
+    })
+  }))
+
 test('a user reads, copies and sends back only what Kafka allows', () =>
   ConsoleFixture.play(
     async fixture => {
@@ -531,6 +556,7 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
           '__dlq.errors.topic': 'orders',
           '__dlq.errors.partition': '1',
           '__dlq.errors.offset': '0',
+          '__dlq.errors.topic.id': fixture.cluster.partitionOn(1, 'orders').topicId,
         }),
         letter('hostile', { '__connect.errors.topic': 'secret' }),
         letter('connect', {

@@ -6,7 +6,13 @@
  */
 import * as v from 'valibot'
 import { Producer } from '../../../client/producer.ts'
-import { type DeadLetter, isRecordOf, parseDeadLetter } from '../../../client/records/dead-letter.ts'
+import {
+  type DeadLetter,
+  isRecordOf,
+  isUnverified,
+  missingRecordText,
+  parseDeadLetter,
+} from '../../../client/records/dead-letter.ts'
 import { copyTask, importTask } from '../../../client/records/tasks.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
@@ -227,13 +233,14 @@ class LetterSender {
     // A producer that may write nowhere fails before it names a topic, and blames the cluster.
     const lack = accessDeniedOf(onTopic(topic, AclOperation.WRITE), this.#call)
     if (lack) return lack.message
+    if (isUnverified(letter))
+      return 'the dead letter contains neither a copy nor the id of its topic. If the topic was not created again since, use loggerhead group redrive --unverified send'
     try {
       if (!this.#topics.has(topic)) this.#topics.set(topic, TopicScanner.open(this.#call, topic))
       const reader = await this.#topics.get(topic)!
       const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
       const failed = (await this.#originalOf({ ...letter, partition }, reader)) ?? letter.copy
-      if (!failed)
-        return 'the original record is no longer in its topic, and the dead letter contains no copy of it'
+      if (!failed) return missingRecordText(letter, reader.topicId)
       this.#producer ??= new Producer(await this.#call.client())
       const { key, value, headers } = failed
       await this.#producer.send(topic, {
@@ -261,7 +268,7 @@ class LetterSender {
     const { host, principal } = this.#call
     if (copy && !host.auth.allows(principal, onTopic(topic, AclOperation.READ))) return undefined
     for await (const record of reader.records(copyTask, { partition, offsets: [offset] }))
-      if (isRecordOf(letter, record)) return record
+      if (isRecordOf(letter, record, reader.topicId)) return record
     return undefined
   }
 }

@@ -50,6 +50,9 @@ test('the batch of a record is at the position that is shown, whether it is foun
     await log.moveStart(1)
     await expect(wayOf(fixture, 0)).rejects.toThrow('deleted')
     await expect(wayOf(fixture, 5)).rejects.toThrow('unwritten')
+    const inTopic = (topicId: string) => fixture.call('GET /record/way', { ...ORDERS, topicId, offset: 2 })
+    expect(await inTopic(fixture.cluster.partitionOn(1, 'orders').topicId)).toEqual(way)
+    expect(await inTopic('A'.repeat(22))).toEqual({ absence: 'recreated' })
     await expect(
       fixture.call('GET /record/way', { ...ORDERS, partition: 1, offset: 0 }),
     ).rejects.toMatchObject({ status: 404 })

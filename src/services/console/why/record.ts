@@ -21,10 +21,18 @@ const READERS_TIMEOUT_MS = 3_000
 export const recordTraceRoutes = {
   'GET /record/way': route({
     summary: 'Returns the batch and transaction of a record, and where each replica stores it.',
-    input: v.strictObject({ topic: kafkaString, partition: partitionNumber, offset: nonNegativeInteger }),
+    input: v.strictObject({
+      topic: kafkaString,
+      topicId: v.optional(kafkaString),
+      partition: partitionNumber,
+      offset: nonNegativeInteger,
+    }),
     right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
-    async serve(address, { host, principal }) {
+    async serve({ topicId, ...address }, { host, principal }) {
       const { topic, partition } = address
+      // A dead letter can outlive the topic that it points to.
+      const presentId = host.unchecked.findTopic(topic)?.topicId
+      if (topicId && presentId && topicId !== presentId) return { absence: 'recreated' as const }
       const nodeIds = await queryLocalBroker(host, 'replicaNodes', address)
       if (nodeIds === null) throw noSuchPartition(address)
       const answers = await Promise.all(
