@@ -112,8 +112,6 @@ test('defaults differ from Kafka’s only where `kafka` says so', () => {
     'process.roles null -> broker,controller',
     'remote.log.manager.task.interval.ms 30000 -> 5000',
     'sasl.enabled.mechanisms GSSAPI -> SCRAM-SHA-256,SCRAM-SHA-512',
-    'sasl.oauthbearer.allow.unverified.audience false -> true',
-    'sasl.oauthbearer.allow.unverified.issuer false -> true',
     'share.coordinator.state.topic.min.isr 2 -> 1',
     'share.coordinator.state.topic.replication.factor 3 -> 1',
     'transaction.state.log.min.isr 2 -> 1',

@@ -17,9 +17,13 @@ export function withoutListener(name: string): string | undefined {
 
 /**
  * Returns the names under which a listener can have a setting, with the most specific one first. The last one
- * is the name for all listeners.
+ * is the name for all listeners. The settings for tokens belong to one mechanism, so they need not name it.
  */
-export function namesFor(listener: string, name: string, mechanism?: string): readonly string[] {
+export function namesFor(
+  listener: string,
+  name: string,
+  mechanism = name.startsWith('sasl.oauthbearer.') ? 'OAUTHBEARER' : undefined,
+): readonly string[] {
   const prefix = `listener.name.${listener.toLowerCase()}.`
   const names = [`${prefix}${name}`, name]
   return mechanism === undefined ? names : [`${prefix}${mechanism.toLowerCase()}.${name}`, ...names]

@@ -246,18 +246,35 @@ test.each([
     {
       ...bearerLogins,
       'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys',
-      'sasl.oauthbearer.allow.unverified.audience': 'false',
-      'sasl.oauthbearer.allow.unverified.issuer': 'false',
       [`sasl.oauthbearer.expected.${claim === 'issuer' ? 'audience' : 'issuer'}`]: 'given',
     },
-    `sasl.oauthbearer.expected.${claim} for the listener SASL_PLAINTEXT: must be set when sasl.oauthbearer.allow.unverified.${claim}=false`,
+    `sasl.oauthbearer.expected.${claim} for the listener SASL_PLAINTEXT: must be set, or tokens meant for others would be accepted. To accept them anyway, set sasl.oauthbearer.allow.unverified.${claim}=true`,
   ]),
 ])('refuses settings that contradict each other: %o', (overrides, problem) => {
   expect(problemsOf({ overrides })).toEqual([problem])
 })
 
-test('warns of signed tokens whose audience is not checked', () => {
-  const signed = { ...bearerLogins, 'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys' }
+test('the settings for tokens also count with the prefix of the mechanism', () => {
+  const prefix = 'listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer'
+  const config = loadConfig({
+    overrides: {
+      ...bearerLogins,
+      'sasl.oauthbearer.expected.audience': 'kafka,others',
+      [`${prefix}.jwks.endpoint.url`]: 'https://id.example/keys',
+      [`${prefix}.expected.audience`]: 'kafka',
+      [`${prefix}.expected.issuer`]: 'us',
+    },
+  })
+  expect(config.valueFor('SASL_PLAINTEXT', 'sasl.oauthbearer.expected.audience')).toEqual(['kafka'])
+})
+
+test('warns of signed tokens whose audience the operator does not want checked', () => {
+  const signed = {
+    ...bearerLogins,
+    'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys',
+    'sasl.oauthbearer.expected.issuer': 'us',
+    'sasl.oauthbearer.allow.unverified.audience': true,
+  }
   const warningsOf = (overrides: typeof signed) =>
     loadConfig({ overrides }).notices.filter(({ level }) => level === 'warn')
   expect(warningsOf(signed)).toMatchObject([

@@ -88,11 +88,12 @@ function claimProblems(listener: string, settings: StartupSettings): string[] {
   return CLAIMS.flatMap(({ expected, waiver }) =>
     settings.valueFor(listener, waiver) || settings.valueFor(listener, expected)?.length
       ? []
-      : `${expected} for the listener ${listener}: must be set when ${waiver}=false`,
+      : `${expected} for the listener ${listener}: must be set, or tokens meant for others would ` +
+        `be accepted. To accept them anyway, set ${waiver}=true`,
   )
 }
 
-/** Returns what is unsafe, but is not refused, because many compose files for Apache Kafka have it. */
+/** Returns what the operator has chosen although it is unsafe, and the mechanisms that stay off. */
 export function loginWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
   return [passwordWarnings, audienceWarnings, mechanismWarnings].flatMap(of => of(listeners, settings))
 }

@@ -21,30 +21,24 @@ export const tokenSettings = {
       'Secret from which delegation token passwords and access key secrets are derived. It must be the ' +
       'same on all brokers. If unset, these tokens are disabled.',
   }),
-  'sasl.oauthbearer.allow.unverified.audience': boolean(true, {
-    kafka: false,
+  'sasl.oauthbearer.allow.unverified.audience': boolean(false, {
     doc:
-      "If false, a broker that uses an identity provider's keys refuses to start without " +
-      'sasl.oauthbearer.expected.audience.',
+      'Whether the broker may start without sasl.oauthbearer.expected.audience. It then accepts tokens ' +
+      'that were issued for other services.',
   }),
-  'sasl.oauthbearer.allow.unverified.issuer': boolean(true, {
-    kafka: false,
+  'sasl.oauthbearer.allow.unverified.issuer': boolean(false, {
     doc:
-      "If false, a broker that uses an identity provider's keys refuses to start without " +
-      'sasl.oauthbearer.expected.issuer.',
+      'Whether the broker may start without sasl.oauthbearer.expected.issuer. It then accepts any token ' +
+      'with a valid signature, whatever its issuer.',
   }),
   'sasl.oauthbearer.clock.skew.seconds': int(30, {
     doc: 'Maximum tolerated clock difference between the broker and the identity provider.',
   }),
   'sasl.oauthbearer.expected.audience': list('', {
-    doc:
-      'Accepted audiences. A token must be intended for one of them. If empty, tokens for any service ' +
-      'are accepted.',
+    doc: 'Accepted audiences. A token must be intended for one of them. Required for signed tokens.',
   }),
   'sasl.oauthbearer.expected.issuer': string(null, {
-    doc:
-      'Required issuer of tokens. If unset, any token with a valid signature is accepted, whatever its ' +
-      'issuer.',
+    doc: 'Issuer that a token must name. Required for signed tokens.',
   }),
   'sasl.oauthbearer.jwks.endpoint.refresh.ms': long(3_600_000, {
     doc: "Interval between reloads of the identity provider's keys.",

@@ -39,7 +39,7 @@ export class LoginListeners {
     const folder = await mkdtemp(join(tmpdir(), 'loggerhead-attack-'))
     const { publicKey, privateKey } = await generateKeyPair('ES256')
     await writeFile(keysIn(folder), JSON.stringify({ keys: [await exportJWK(publicKey)] }))
-    const claims = new SignJWT({ sub: USER }).setProtectedHeader({ alg: 'ES256' })
+    const claims = new SignJWT({ sub: USER, aud: 'kafka', iss: 'us' }).setProtectedHeader({ alg: 'ES256' })
     const token = await claims.setIssuedAt().setExpirationTime('1h').sign(privateKey)
     return new LoginListeners(await freePort(), await freePort(), token, folder)
   }
@@ -53,6 +53,8 @@ export class LoginListeners {
     return {
       'sasl.enabled.mechanisms': this.logins.map(({ mechanism }) => mechanism).join(','),
       'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(keysIn(this.#folder)).href,
+      'sasl.oauthbearer.expected.audience': 'kafka',
+      'sasl.oauthbearer.expected.issuer': 'us',
       'loggerhead.users': `${USER}:${PASSWORD}`,
       'ssl.keystore.key': certificate,
       'ssl.keystore.certificate.chain': certificate,

@@ -41,10 +41,11 @@ test('a client logs in with a token that the identity provider has signed, until
       'sasl.enabled.mechanisms': 'OAUTHBEARER',
       'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(path).href,
       'sasl.oauthbearer.expected.audience': 'kafka',
+      'sasl.oauthbearer.expected.issuer': 'us',
       'sasl.oauthbearer.clock.skew.seconds': 0,
     },
   })
-  const claims = { sub: 'alice', aud: 'kafka' }
+  const claims = { sub: 'alice', aud: 'kafka', iss: 'us' }
   const signed = new SignJWT(claims)
     .setProtectedHeader({ alg: 'ES256' })
     .setIssuedAt()
