@@ -256,6 +256,7 @@ describe('on a listener for clients', () => {
     const { lines } = await openStore(fixture('server-only.jks'), {
       ...forClients,
       'ssl.client.auth': 'required',
+      'loggerhead.cluster.secret': 'secret',
     })
     expect(lines).toEqual([])
   })

@@ -85,6 +85,13 @@ export async function configFrom(options: ConfigOptions): Promise<Config> {
   return loadConfigWithSecrets(await sourcesOf(options), new NodeDisk())
 }
 
+/** Returns whether the settings have a secret for the cluster. The other settings need not be valid. */
+export async function hasClusterSecret(options: ConfigOptions): Promise<boolean> {
+  const name = 'loggerhead.cluster.secret'
+  const config = await loadConfigWithSecrets({ ...(await sourcesOf(options)), only: [name] }, new NodeDisk())
+  return Boolean(config.value(name))
+}
+
 /** Loads only the id and the folders of a broker. So a command needs neither secrets nor key files. */
 export async function folderConfigFrom(options: ConfigOptions): Promise<Config> {
   return loadConfig({ ...(await sourcesOf(options)), only: ['node.id', 'broker.id', 'log.dirs', 'log.dir'] })

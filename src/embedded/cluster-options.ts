@@ -4,6 +4,7 @@ import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
 import { type Config, loadConfig, type SettingFlag } from '../settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../settings/security/certificate-settings.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
+import { INTERNAL_LINKS } from '../settings/security/link-protection.ts'
 import { findSecuredListener } from '../settings/security/secured-listener.ts'
 import {
   type BrokerOptions,
@@ -146,6 +147,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     'log.dirs': `${dataDir ?? '/data'}/${nodeId}`,
     listeners: `${protocol}://localhost:${ports.clients},CONTROLLER://${peerHostOf(nodeId)}:${PEER_PORT}`,
     'listener.security.protocol.map': `${protocol}:${protocol},CONTROLLER:PLAINTEXT`,
+    ...INTERNAL_LINKS,
     'controller.listener.names': 'CONTROLLER',
     'controller.quorum.voters': nodeIds.map(id => `${id}@${peerHostOf(id)}:${PEER_PORT}`).join(','),
     // The brokers have different hosts, and only accept those that know the secret. But nobody else can

@@ -1,11 +1,10 @@
 /** Finds settings with which a cluster would start, but not work as its operator expects. */
 import { formatAddress } from '../base/network.ts'
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
-import { hasTls, isLoopback } from './listeners.ts'
+import { hasTls } from './listeners.ts'
 import { areAllLocal, type QuorumConfig, quorumSettingOf } from './quorum.ts'
 import type { StartupSettings } from './startup-settings.ts'
 
-const BROKER_LISTENER = 'inter.broker.listener.name'
 const OPTIONAL_TLS = 'loggerhead.cluster.tls.optional'
 const SHARE_FACTOR = 'share.coordinator.state.topic.replication.factor'
 const INTERNAL_TOPICS = [
@@ -21,10 +20,7 @@ const INTERNAL_TOPICS = [
 /** Returns what the broker should warn about when it starts. */
 export function clusterWarnings(settings: StartupSettings): string[] {
   const { quorum } = settings
-  const ofLinks =
-    quorum === null
-      ? []
-      : [linkWarnings, portWarnings, encryptionWarnings].flatMap(of => of(settings, quorum))
+  const ofLinks = quorum === null ? [] : [linkWarnings, portWarnings].flatMap(of => of(settings, quorum))
   return [
     ...ofLinks,
     ...zooKeeperWarnings(settings),
@@ -41,27 +37,6 @@ function zooKeeperWarnings(settings: StartupSettings): string[] {
     `${setting}${originNoteOf(settings, setting)} has no effect, so this broker runs alone. To form a ` +
       'cluster, configure a controller listener, controller.quorum.voters and loggerhead.cluster.secret ' +
       'on each broker (see docs/guides/cluster.md)',
-  ]
-}
-
-/**
- * Returns a warning if the settings demand encryption between brokers, but only on the listener with which
- * Apache Kafka replicates records. Our brokers replicate them on the controller listener.
- */
-function encryptionWarnings(settings: StartupSettings, { listener }: QuorumConfig): string[] {
-  if (hasTls(listener) || isLoopback(listener.host)) return []
-  const name = settings.value(BROKER_LISTENER)
-  const setting = name === null ? 'security.inter.broker.protocol' : BROKER_LISTENER
-  const protocol =
-    name === null
-      ? settings.text(setting)
-      : settings.listeners.find(one => one.name === name.toUpperCase())?.protocol
-  if (!protocol?.endsWith('SSL')) return []
-  const encrypted = listener.protocol.replace('PLAINTEXT', 'SSL')
-  return [
-    `${shown(settings, setting)} specifies encryption, but brokers replicate all records over the ` +
-      `listener ${listener.name}, which is not encrypted: set ${listener.name}:${encrypted} in ` +
-      'listener.security.protocol.map (see docs/guides/cluster.md)',
   ]
 }
 
@@ -82,14 +57,10 @@ function linkWarnings(settings: StartupSettings, quorum: QuorumConfig): string[]
   if (hasTls(quorum.listener)) {
     if (!settings.value(OPTIONAL_TLS)) return []
     const remedy = 'remove it once all nodes use TLS'
-    return [`${shown(settings, OPTIONAL_TLS)} accepts other nodes without TLS: ${remedy}`]
+    return [`${shownSetting(settings, OPTIONAL_TLS)} accepts other nodes without TLS: ${remedy}`]
   }
-  if (quorum.secret !== null) return []
+  if (quorum.secret !== null || areAllLocal(quorum)) return []
   const remedy = 'set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same value on every node'
-  if (areAllLocal(quorum)) {
-    if (settings.value('authorizer.class.name') === '') return []
-    return [`any process on this machine can join the cluster and bypass the ACLs: ${remedy}`]
-  }
   const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
   return [
     `${setting}${originNoteOf(settings, setting)} lists nodes on other machines, but without a secret ` +
@@ -117,7 +88,7 @@ function replicationWarnings(settings: StartupSettings): string[] {
     .filter(name => settings.value(name) > count)
     .map(
       name =>
-        `${shown(settings, name)} requires more brokers than ${brokers}: ${refused[name]}; set it to ` +
+        `${shownSetting(settings, name)} requires more brokers than ${brokers}: ${refused[name]}; set it to ` +
         `${count}`,
     )
 }
@@ -145,11 +116,11 @@ function availabilityWarnings(settings: StartupSettings): string[] {
     if (factor > 2 || (setting === SHARE_FACTOR && settings.origin(setting) === undefined)) return []
     const risk = factor === 2 ? needsBoth : `losing one disk loses some ${stores}`
     const remedy = `loggerhead cluster balance --replicas 3 --topic ${topic}`
-    return `${shown(settings, setting)}: ${risk}; ${raise}, and if ${topic} already exists, run \`${remedy}\``
+    return `${shownSetting(settings, setting)}: ${risk}; ${raise}, and if ${topic} already exists, run \`${remedy}\``
   })
   if (settings.value('default.replication.factor') !== 2) return warnings
   const remedy = `${raise}; \`loggerhead cluster health\` lists the topics that already have two replicas`
-  return [...warnings, `${shown(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
+  return [...warnings, `${shownSetting(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
 }
 
 /** Returns with how many brokers the cluster begins. Undefined if the settings of this node do not say it. */
@@ -161,7 +132,8 @@ function brokerCountOf(settings: StartupSettings): number | undefined {
   return listsBrokers ? quorum.servers.length : undefined
 }
 
-function shown(settings: StartupSettings, name: string): string {
+/** Returns a setting with its value and its source, for a message. */
+export function shownSetting(settings: StartupSettings, name: string): string {
   return `${name}=${settings.text(name)}${originNoteOf(settings, name)}`
 }
 

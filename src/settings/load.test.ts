@@ -344,37 +344,6 @@ test('warns of replication factors that one broker cannot provide', () => {
   ])
 })
 
-test('warns if only the listener with which Kafka replicates records is encrypted', () => {
-  const warningsOf = (env: Record<string, string>) => {
-    const config = loadConfig({
-      env: {
-        KAFKA_NODE_ID: '1',
-        KAFKA_CONTROLLER_QUORUM_VOTERS: '1@a:9093,2@b:9093,3@c:9093',
-        KAFKA_CONTROLLER_LISTENER_NAMES: 'CONTROLLER',
-        KAFKA_LISTENERS: 'PLAINTEXT://a:9092,INSIDE://a:9094,CONTROLLER://:9093',
-        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'PLAINTEXT:PLAINTEXT,INSIDE:SSL,CONTROLLER:PLAINTEXT',
-        LOGGERHEAD_CLUSTER_SECRET: 'secret',
-        ...env,
-      },
-    })
-    return config.notices.filter(({ text }) => text.includes('specifies encryption')).map(({ text }) => text)
-  }
-  const inside = { KAFKA_INTER_BROKER_LISTENER_NAME: 'INSIDE' }
-  expect(warningsOf(inside)).toEqual([
-    'inter.broker.listener.name=INSIDE (KAFKA_INTER_BROKER_LISTENER_NAME) specifies encryption, but brokers replicate all records over the listener CONTROLLER, which is not encrypted: ' +
-      'set CONTROLLER:SSL in listener.security.protocol.map (see docs/guides/cluster.md)',
-  ])
-  expect(warningsOf({ KAFKA_SECURITY_INTER_BROKER_PROTOCOL: 'SASL_SSL' })).toEqual([
-    expect.stringContaining('security.inter.broker.protocol=SASL_SSL'),
-  ])
-  expect(warningsOf({})).toEqual([])
-  expect(warningsOf({ KAFKA_INTER_BROKER_LISTENER_NAME: 'PLAINTEXT' })).toEqual([])
-  const encrypted = 'PLAINTEXT:PLAINTEXT,INSIDE:SSL,CONTROLLER:SSL'
-  expect(warningsOf({ ...inside, KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: encrypted })).toEqual([])
-  const local = 'PLAINTEXT://a:9092,INSIDE://a:9094,CONTROLLER://127.0.0.1:9093'
-  expect(warningsOf({ ...inside, KAFKA_LISTENERS: local })).toEqual([])
-})
-
 test('development mode changes the defaults for syncs and new groups', () => {
   const dev = loadConfig({ flags: [{ name: 'loggerhead.dev', text: 'true', flag: '--dev' }] })
   expect(dev.value('log.flush.interval.messages')).toBe(Infinity)

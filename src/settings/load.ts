@@ -49,6 +49,7 @@ import {
   requireSecretForLogin,
 } from './quorum.ts'
 import { certificateProblems } from './security/certificate-sources.ts'
+import { linkProblems } from './security/link-protection.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { userListProblems } from './security/user-list.ts'
 import { switchedAddresses } from './service-switches.ts'
@@ -207,7 +208,7 @@ export class Config implements StartupSettings {
     const lacks = certificateProblems(this)
     // A setting that is missing is often there, but misspelled.
     const unknown = lacks.length > 0 ? ignoredNotices(this).filter(({ text }) => /^unknown/.test(text)) : []
-    problems.push(...lacks, ...unknown.map(({ text }) => text))
+    problems.push(...linkProblems(this), ...lacks, ...unknown.map(({ text }) => text))
     if (problems.length > 0) throw new ConfigError(problems)
     const warnings = [
       ...loginWarnings(listeners, this),

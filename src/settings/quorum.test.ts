@@ -168,8 +168,6 @@ describe('the secret', () => {
     expect(quorumOf(node(1, { LOGGERHEAD_CLUSTER_SECRET: '' })).secret, 'an empty one is none').toBeNull()
     const local = { ...none, KAFKA_CONTROLLER_QUORUM_VOTERS: '1@localhost:9093,2@127.0.0.1:2,3@[::1]:3' }
     expect(warningsOf(node(1, local))).toEqual([])
-    const rules = { KAFKA_AUTHORIZER_CLASS_NAME: 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
-    expect(warningsOf(node(1, { ...local, ...rules }))).toEqual([expect.stringContaining('bypass the ACLs')])
   })
 
   test('a node with TLS needs none, and warns while it accepts nodes without TLS', () => {

@@ -322,3 +322,19 @@ test("workers and their common HTTP port show certificates of the cluster's auth
   command.child.kill('SIGTERM')
   expect(await command.exit).toEqual([0, null])
 })
+
+test('the workers of one host start with the settings of a single broker that has logins', async () => {
+  const settings = [
+    'listeners=SASL_PLAINTEXT://localhost:0',
+    'inter.broker.listener.name=SASL_PLAINTEXT',
+    'security.inter.broker.protocol=SASL_SSL',
+    'loggerhead.users=ann:secret',
+  ]
+  const command = new Command(
+    ...['--workers', '2', '--http-port', '0', '--data', join(folder, 'with-logins')],
+    ...settings.flatMap(one => ['--set', one]),
+  )
+  expect((await command.find('ready')).listeners).toHaveLength(2)
+  command.child.kill('SIGTERM')
+  expect(await command.exit).toEqual([0, null])
+})

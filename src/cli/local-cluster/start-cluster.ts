@@ -21,7 +21,7 @@ import { Outages } from '../../services/outages.ts'
 import type { Config } from '../../settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../../settings/security/certificate-settings.ts'
 import { usesSource } from '../../settings/security/certificate-sources.ts'
-import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
+import { type ConfigOptions, configFrom, hasClusterSecret, withSettings } from '../config-options.ts'
 import { cliFailureOf } from '../failure.ts'
 import { type RootOptions, startAsBrokerUser } from '../leave-root.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
@@ -164,7 +164,10 @@ async function prepare(
   const { options } = run
   const { kind, count, firstId, isWhole } = topology
   const { host: _host, port: _port, ...others } = options
-  const first = withSettings(others, topology.clusterSettings(1), `--${kind}`)
+  const needsSecret = isWhole && !(await hasClusterSecret(others))
+  // The checks need to know that the nodes will have a secret, which is made with the folder.
+  const promised = needsSecret && { 'loggerhead.cluster.secret': 'not made yet' }
+  const first = withSettings(others, { ...topology.clusterSettings(1), ...promised }, `--${kind}`)
   const plain = await configFrom(first)
   const localTls = options.tls ? await import('../local-tls.ts') : undefined
   const tls = localTls?.localTlsSettings(plain, isWhole) ?? {}
@@ -184,7 +187,6 @@ async function prepare(
   await localTls?.keepCertificates(config, world.clock, logger)
   // Workers on a single host are one broker to their user, so warnings about small clusters do not apply.
   logNotices(topology.userConfig ?? config, logger, { hasLocalNodes: isWhole })
-  const needsSecret = isWhole && !config.value('loggerhead.cluster.secret')
   const env = needsSecret ? { LOGGERHEAD_CLUSTER_SECRET: identity.secret } : {}
   const replaced = await replaceTakenPorts(numbersOf(count), { ...world, config, logger })
   const channels = new Map<number, WorkerChannel>()

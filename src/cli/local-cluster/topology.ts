@@ -6,6 +6,7 @@
  */
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../settings/load.ts'
+import { INTERNAL_LINKS } from '../../settings/security/link-protection.ts'
 import { findSecuredListener } from '../../settings/security/secured-listener.ts'
 import { type ConfigOptions, configFrom, sourcesOf } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
@@ -44,7 +45,11 @@ export async function nodesTopology(
     firstId: 1,
     isWhole: true,
     userConfig: undefined,
-    clusterSettings: number => clusterSettings(number, ports, options.host),
+    // `--tls` may encrypt the listener for clients alone, so it must not count as the one between brokers.
+    clusterSettings: number => ({
+      ...clusterSettings(number, ports, options.host),
+      'inter.broker.listener.name': '',
+    }),
     dependentSettings,
     requireFreePorts: config => requireFree(world.network, config.listeners[0]!.bindHosts, ports.clients),
   }
@@ -66,7 +71,10 @@ export async function workersTopology(
     firstId: config.nodeId,
     isWhole: config.quorum === null,
     userConfig: config,
-    clusterSettings: number => workerSettings(number, workers),
+    clusterSettings: number => ({
+      ...workerSettings(number, workers),
+      ...(!config.quorum && INTERNAL_LINKS),
+    }),
     dependentSettings: (number, _, identity) => dependentWorkerSettings(number, config, identity),
     async requireFreePorts() {
       for (const one of config.listeners) await requireFree(world.network, one.bindHosts, portsOf(one, count))
