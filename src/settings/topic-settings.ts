@@ -110,7 +110,7 @@ const beyondKafka: Readonly<Record<string, Setting>> = {
   [FINISHED_RETENTION]: finishedRetention,
 }
 
-/** Returns whether Apache Kafka lacks a topic setting. DescribeConfigs lists it only if a topic has set it. */
+/** Returns whether Apache Kafka lacks a topic setting. DescribeConfigs lists it only where it is set. */
 export function isBeyondKafka(name: string): boolean {
   return Object.hasOwn(beyondKafka, name)
 }

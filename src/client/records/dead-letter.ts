@@ -81,7 +81,7 @@ export function isRecordOf(letter: DeadLetter, record: BatchRecord, topicId: str
   return !copy?.headers.length && record.timestamp <= letter.timestamp + CLOCK_SKEW_MS
 }
 
-/** Says why there is nothing to send for a letter without a copy. `topicId` is the present id of its topic. */
+/** Says why there is nothing to send for a letter without a copy. `topicId` is the id of its topic now. */
 export function missingRecordText(letter: DeadLetter, topicId: string): string {
   const isRecreated = letter.topicId !== undefined && letter.topicId !== topicId
   const cause = isRecreated
