@@ -7,7 +7,8 @@
  * the lock. docs/decisions/durability.md compares the alternatives.
  *
  * - No other code in this process may open and close `.lock`. When a process closes any descriptor of a file,
- *   POSIX releases all locks of the process on that file.
+ *   POSIX releases all locks of the process on that file. A program that embeds us does so when it copies the
+ *   folder. So on Linux, the named holder also counts for as long as it has the file open.
  * - A read-only file cannot be locked exclusively. SQLite does not report this as an error, but takes only a
  *   shared lock. So the transaction also changes a page, which fails if the file is read-only. The change is
  *   never committed, so the file stays empty.
@@ -23,7 +24,9 @@ import {
   constants,
   existsSync,
   openSync,
+  readdirSync,
   readFileSync,
+  readlinkSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
@@ -216,7 +219,6 @@ function takeLock(
     if (isShared) database.exec('BEGIN; SELECT name FROM sqlite_schema')
     else database.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE')
     if (!isReader && !isShared) database.exec('PRAGMA user_version = 1')
-    return database
   } catch (error) {
     database?.close()
     const { message } = error as Error
@@ -224,6 +226,30 @@ function takeLock(
     if (message.includes(SQLITE_BUSY)) throw new LockedError(path, readHolder(path) || 'another process')
     if (!isReadOnly) requireWritable(file)
     throw new UnlockableError(path, file, isReadOnly ? 'it is not writable' : message)
+  }
+  const holder = readHolder(path)
+  if (!isOpenIn(parseHolder(holder), file)) return database
+  database.close()
+  throw new LockedError(path, holder)
+}
+
+/** Returns whether a holder is another process that still has a lock file open. Only Linux tells. */
+function isOpenIn(holder: LockHolder | undefined, file: string): boolean {
+  if (!holder?.isLocal || holder.pid === process.pid) return false
+  const descriptors = `/proc/${holder.pid}/fd`
+  const idOf = (path: string) => fileIdOf(statSync(path, { bigint: true }))
+  const isLock = (name: string) => {
+    const link = join(descriptors, name)
+    try {
+      return readlinkSync(link).endsWith('/.lock') && idOf(link) === idOf(file)
+    } catch {
+      return false // it was closed meanwhile
+    }
+  }
+  try {
+    return readdirSync(descriptors).some(isLock)
+  } catch {
+    return false // the process has ended, or its id now belongs to another user
   }
 }
 

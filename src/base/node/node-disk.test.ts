@@ -150,11 +150,12 @@ describe('the lock of a data folder', { tags: 'system' }, () => {
   afterAll(() => rm(folder, { recursive: true }))
 
   /** Starts a process that locks the folder and keeps the lock. */
-  async function startHolder() {
+  async function startHolder(afterwards = '') {
     const module = JSON.stringify(new URL('./node-disk.ts', import.meta.url).href)
     const script = `
       const { NodeDisk } = await import(${module})
       await new NodeDisk().lock(${JSON.stringify(folder)}, 'broker 7')
+      ${afterwards}
       console.log('held')
       setInterval(() => {}, 1_000)`
     const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
@@ -167,6 +168,23 @@ describe('the lock of a data folder', { tags: 'system' }, () => {
     await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
     return { child, noise: () => noise }
   }
+
+  test.runIf(process.platform === 'linux')('holds although its holder has copied the folder', async () => {
+    const copy = await temporaryFolder()
+    onTestFinished(() => rm(copy, { recursive: true }))
+    const paths = [folder, copy].map(path => JSON.stringify(path))
+    const { child } = await startHolder(
+      `await process.getBuiltinModule('node:fs/promises').cp(${paths}, { recursive: true })`,
+    )
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const disk = new NodeDisk()
+    await expect(disk.lock(folder, 'us')).rejects.toThrow('in use by broker 7')
+    await expect(disk.lock(folder, 'a reader', { isShared: true })).rejects.toThrow('in use by broker 7')
+    await (await disk.lock(copy, 'us')).release()
+    child.kill('SIGKILL')
+    await once(child, 'exit')
+    await (await disk.lock(folder, 'us')).release()
+  })
 
   test('can be taken and released even if the name of the holder cannot be written', async () => {
     const own = await temporaryFolder()
