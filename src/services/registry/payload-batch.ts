@@ -13,6 +13,13 @@ export interface TaggedSpan {
   readonly indexes: MessageIndexes
   readonly start: number
   readonly end: number
+  /** Whether the schema is not of the topic's own subject, so that its producers may have no right to it. */
+  readonly isSecret: boolean
+}
+
+export interface InvalidPayload extends InvalidRecord {
+  /** The rest of the reason, if only the broker's log may have it. */
+  readonly secret?: string
 }
 
 export class PayloadBatch {
@@ -63,7 +70,7 @@ export class PayloadBatch {
   }
 
   /** Checks the payloads that were added since the last call, and returns the invalid ones. */
-  async check(): Promise<InvalidRecord[]> {
+  async check(): Promise<InvalidPayload[]> {
     const [payloads, messages, [start, end]] = [this.#payloads, this.#messages, this.#span]
     if (payloads.length === 0) return []
     this.#payloads = []
@@ -81,10 +88,17 @@ export class PayloadBatch {
     if ('fault' in result) throw new Error(result.fault)
     return result.faults.map(({ payload, fault, limit }) => {
       const { batchIndex, part, tagged } = payloads[payload]!
-      const reason = limit
-        ? `cannot be checked within ${findLimitSetting(limit) ?? `${FIXED_LIMITS.depthMax} levels of nesting`}`
-        : `does not match its schema ${tagged.schema.id}: ${fault.slice(0, 500)}`
-      return { batchIndex, reason: `its ${part} ${reason}` }
+      if (limit) {
+        const bound = findLimitSetting(limit) ?? `${FIXED_LIMITS.depthMax} levels of nesting`
+        return { batchIndex, reason: `its ${part} cannot be checked within ${bound}` }
+      }
+      const [reason, detail] = [
+        `its ${part} does not match its schema ${tagged.schema.id}`,
+        fault.slice(0, 500),
+      ]
+      return tagged.isSecret
+        ? { batchIndex, reason, secret: detail }
+        : { batchIndex, reason: `${reason}: ${detail}` }
     })
   }
 

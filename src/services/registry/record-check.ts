@@ -12,14 +12,14 @@
 
 import type { Logger } from '../../base/logger.ts'
 import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
-import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
+import { InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import { RecordCursor, STEP_HEADERS } from '../../protocol/record-cursor.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'
 import { type RecordPart, readIndexes, readSchemaId, SCHEMA_HEADERS } from '../../schemas/wire-format.ts'
 import type { SchemaRules } from '../../settings/schema-settings.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
 import type { SchemaStore } from './log/store.ts'
-import { PayloadBatch, type TaggedSpan } from './payload-batch.ts'
+import { type InvalidPayload, PayloadBatch, type TaggedSpan } from './payload-batch.ts'
 import { RegistryError } from './state/errors.ts'
 import { findInSubject, resolveAlias, resolveStored } from './state/queries.ts'
 import type { RegistryState, StoredSchema } from './state/state.ts'
@@ -47,6 +47,7 @@ export class RecordCheck {
   readonly #analyzer: ThreadedAnalyzer
   readonly #turns: SchedulingGroup
   readonly #logger: Logger
+  readonly #hasAcls: boolean
   readonly #peek: Search = find => this.#store.peek(find)
   readonly #cursor = new RecordCursor()
   /** The names of records by their indexes. Null for one without a name. */
@@ -54,11 +55,18 @@ export class RecordCheck {
   /** Number of batches that were refused for their records. */
   refusals = 0
 
-  constructor(store: SchemaStore, analyzer: ThreadedAnalyzer, turns: SchedulingGroup, logger: Logger) {
+  constructor(
+    store: SchemaStore,
+    analyzer: ThreadedAnalyzer,
+    turns: SchedulingGroup,
+    logger: Logger,
+    hasAcls: boolean,
+  ) {
     this.#store = store
     this.#analyzer = analyzer
     this.#turns = turns
     this.#logger = logger
+    this.#hasAcls = hasAcls
   }
 
   check(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined {
@@ -115,7 +123,7 @@ export class RecordCheck {
   async #checkInTurns(rules: SchemaRules, records: Buffer, count: number): Promise<void> {
     const cursor = new RecordCursor().open(records, 0, records.length)
     const payloads = new PayloadBatch(records, schema => this.#sourceOf(schema), this.#analyzer)
-    const invalid: InvalidRecord[] = []
+    const invalid: InvalidPayload[] = []
     const batch = { hasAsked: false }
     for (let batchIndex = 0; batchIndex < count && invalid.length < INVALID_MAX; batchIndex++) {
       cursor.next()
@@ -140,10 +148,11 @@ export class RecordCheck {
     const error = new InvalidRecordsError('INVALID_RECORD', [...byIndex.values()], count)
     // Some clients show their users only the name of the error.
     const fields = { event: 'records-without-schema', topic: rules.topic }
+    const secret = byIndex.values().next().value!.secret
     this.#logger.limited(
       `schema-check ${rules.topic}`,
       fields,
-      `${rules.topic} rejected a batch: ${error.message}`,
+      `${rules.topic} rejected a batch: ${error.message}${secret ? ` (${secret})` : ''}`,
     )
     throw error
   }
@@ -192,10 +201,10 @@ export class RecordCheck {
       `has the schema ${id}, which is not registered under the subject ${subject}`
     const strategy = rules[part]
     const isByTopic = strategy === 'TopicName'
-    const schema = (isByTopic ? inSubject(`${rules.topic}-${part}`) : search(state => findAny(state, id)))
-      ?.schema
-    if (!schema)
-      return isByTopic ? unknown(`${rules.topic}-${part}`) : `has the schema ${id}, which is not registered`
+    const own = `${rules.topic}-${part}`
+    const version = isByTopic ? inSubject(own) : search(state => findAny(state, id))
+    if (!version) return isByTopic ? unknown(own) : `has the schema ${id}, which is not registered`
+    const { schema } = version
     // The serializer of kafkajs writes no indexes, so they are read only where they count.
     const prefix = readIndexes(
       header ?? bytes,
@@ -212,6 +221,8 @@ export class RecordCheck {
       indexes: prefix.indexes,
       start: header ? at : at + prefix.end,
       end: at + bytes.length,
+      // Whoever may configure a topic can point it at any subject, with an alias or a strategy.
+      isSecret: this.#hasAcls && version.subject !== own,
     }
     if (isByTopic) return tagged
     const name = this.#names.get(schema)?.get(prefix.indexes.join())

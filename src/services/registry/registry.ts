@@ -52,7 +52,9 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     analyzerUntil: (deadlineMs, signal) => analyzer.until(deadlineMs, signal),
   })
   await store.start()
-  const recordCheck = new RecordCheck(store, analyzer, new SchedulingGroup(host.clock, 'foreground'), logger)
+  const turns = new SchedulingGroup(host.clock, 'foreground')
+  const hasAcls = host.settings.value('authorizer.class.name') !== ''
+  const recordCheck = new RecordCheck(store, analyzer, turns, logger, hasAcls)
   const responses = new Map<number, number>([[200, 0]])
   registerMetrics(host, store, recordCheck, responses)
   const parts = {

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { RegistryFixture } from '../../../../test/support/fixtures/registry-fixture.ts'
 import { createAcls } from '../../../client/admin/acls.ts'
+import { writePrefix } from '../../../schemas/wire-format.ts'
 import { AclOperation, AclPermission, PatternType, ResourceType } from '../../../security/acl.ts'
 
 const as = (user: string) => ({ authorization: `Basic ${btoa(`${user}:${user}-secret`)}` })
@@ -125,4 +126,30 @@ test('a client logs in with a password or a bearer token, or gets 401', () =>
       'Bearer a.b.c',
     ])
       expect(await subjects(wrong)).toEqual({ error_code: 401, message: expect.any(String) })
+  }))
+
+test.each([
+  ['its own subject', 'orders-value', {}, true],
+  ['an alias', 'payroll', {}, false],
+  ['a record name', 'Pay', { 'confluent.value.subject.name.strategy': 'RecordNameStrategy' }, false],
+])('a topic that validates by %s reveals only the fields of its own schemas', (_, subject, more, isShown) =>
+  playWith([], async fixture => {
+    await fixture.cluster.createTopic('orders', [[1]])
+    await fixture.configure('orders', { 'loggerhead.schema.validation.payload': 'true', ...more })
+    await fixture.call(1, 'PUT /config', { compatibility: 'NONE' }, ROOT)
+    if (subject === 'payroll') await fixture.call(1, 'PUT /config/orders-value', { alias: subject }, ROOT)
+    const schema = JSON.stringify({ title: 'Pay', type: 'object', required: ['salary'] })
+    const { id } = await fixture.register(1, subject, { schemaType: 'JSON', schema }, ROOT)
+    const value = Buffer.concat([writePrefix(id, 'JSON', []), Buffer.from('{}')])
+    const response = JSON.stringify(await fixture.produce(1, 'orders', [{ value }]))
+    expect(response).toContain(`does not match its schema ${id}`)
+    expect(response.includes('salary')).toBe(isShown)
+  }),
+)
+
+test('a config that would restrict fields is refused, because nothing enforces it', () =>
+  playWith([], async fixture => {
+    const set = (validateFields: boolean) => fixture.call(1, 'PUT /config', { validateFields }, ROOT)
+    expect(await set(true)).toEqual({ error_code: 42205, message: expect.stringContaining('validateFields') })
+    expect(await set(false)).toEqual({ validateFields: false })
   }))

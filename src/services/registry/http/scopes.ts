@@ -80,6 +80,11 @@ async function setConfig(call: RegistryCall) {
     isSent(name),
   )
   const changes = Object.fromEntries(sent.map(([name, value]) => [name, value ?? null]))
+  if (changes.validateFields)
+    throw new RegistryError(
+      'NOT_PERMITTED',
+      'this registry does not check reserved fields: remove validateFields',
+    )
   const config = (await call.write({ kind: 'set-config', scope, changes })) as ScopeConfig
   return Object.fromEntries(
     Object.entries(config).map(([name, value]) => [
