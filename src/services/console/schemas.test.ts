@@ -59,6 +59,19 @@ test('an incompatible schema is refused with its reasons, until the subject has 
     })
   }))
 
+test('a subject does not lose its other settings with its level', () =>
+  play(async fixture => {
+    const subject = 'orders-value'
+    const registry = fixture.cluster.portOf(1, 8081)
+    await registry.fetch(`PUT /config/${subject}`, JSON.stringify({ compatibility: 'FULL', normalize: true }))
+    await expect(fixture.call('PUT /subject/settings', { subject, level: null })).rejects.toMatchObject({
+      status: 409,
+      message: expect.stringContaining('normalize'),
+    })
+    const { body } = await registry.fetch(`GET /config/${subject}`)
+    expect(JSON.parse(String(body))).toEqual({ compatibilityLevel: 'FULL', normalize: true })
+  }))
+
 test('subjects with any name are paged, and deleted first softly, then permanently', () =>
   play(async fixture => {
     const names = ['..', '/', ':.test:a', '__proto__', 'a?permanent=true']

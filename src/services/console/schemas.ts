@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
 import { urlPath } from '../../base/http/url-path.ts'
 import { SCHEMA_TYPES } from '../../schemas/formats.ts'
+import { apiError } from '../api/failure.ts'
 import { nonNegativeInteger } from '../api/input.ts'
 import { type SchemaAccess, SchemaRegistry } from '../registry/contract.ts'
 import { LISTING, pageOf } from './listing.ts'
@@ -134,7 +135,7 @@ export const consoleSchemaRoutes = {
     right: 'delegated',
     async serve({ subject, level, mode }, call) {
       const schemas = await open(call)
-      if (level === null) await schemas.request('DELETE', urlPath`/config/${subject}`)
+      if (level === null) await inheritLevel(schemas, subject)
       else if (level !== undefined)
         await schemas.request('PUT', urlPath`/config/${subject}`, { compatibility: level })
       if (mode !== undefined) await schemas.request('PUT', urlPath`/mode/${subject}`, { mode })
@@ -189,6 +190,20 @@ async function settingsOf(schemas: SchemaAccess, subject: string) {
     return { value: (own ?? (await get(true)))[field]!, isInherited: !own }
   }
   return { level: await read('config', 'compatibilityLevel'), mode: await read('mode', 'mode') }
+}
+
+/** A config is inherited only as a whole, so deleting it would also drop an alias, or rules that encrypt. */
+async function inheritLevel(schemas: SchemaAccess, subject: string): Promise<void> {
+  const place = urlPath`/config/${subject}`
+  const own = await schemas.request<object>('GET', `${place}?defaultToGlobal=false`).catch(unlessRefused)
+  const others = Object.entries(own ?? {}).flatMap(([name, value]) =>
+    name === 'compatibilityLevel' || value === undefined ? [] : name,
+  )
+  if (others.length > 0) {
+    const text = `the default level would also remove ${others.join(', ')}: choose a level by its name instead`
+    throw apiError(409, 'NOT_PERMITTED', text)
+  }
+  await schemas.request('DELETE', place)
 }
 
 function reasonOf(message: string) {
