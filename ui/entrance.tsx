@@ -38,16 +38,25 @@ export function Login({ hasExpired }: { hasExpired: boolean }) {
     <Alone>
       {hasExpired && <Notice>Your session has expired. Log in again to continue.</Notice>}
       <Loaded query={methods}>
-        {({ takesPasswords, takesTokens }) => (
-          <>
-            {takesPasswords && <PasswordForm />}
-            {takesTokens && <TokenForm />}
-          </>
-        )}
+        {({ takesPasswords, takesTokens, requiresTls }) =>
+          requiresTls && !isSecureContext ? (
+            <Notice tone="bad">
+              This cluster accepts credentials only over TLS, and this connection does not use it. Set
+              loggerhead.http.tls.enable=true, or open the console through an SSH tunnel or a proxy with TLS.
+            </Notice>
+          ) : (
+            <>
+              {takesPasswords && <PasswordForm />}
+              {takesTokens && <TokenForm />}
+              {!isSecureContext && (
+                <Notice tone="warn">
+                  This connection does not use TLS, so your credentials are not encrypted.
+                </Notice>
+              )}
+            </>
+          )
+        }
       </Loaded>
-      {!isSecureContext && (
-        <Notice tone="warn">This connection does not use TLS, so your credentials are not encrypted.</Notice>
-      )}
     </Alone>
   )
 }

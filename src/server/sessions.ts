@@ -14,6 +14,7 @@ import { ANONYMOUS } from '../broker/requests/session.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { readLogin } from '../security/signed-login.ts'
 import type { Sessions } from '../services/service.ts'
+import { hasTls } from '../settings/listeners.ts'
 import {
   type Authenticator,
   authError,
@@ -51,6 +52,12 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       throw authError(403, `the user ${principal.user} can no longer authenticate`)
     },
 
+    async remainingMsOf(request, { proof }) {
+      if (proof !== 'oauth') return Infinity
+      const { decodeJwt } = await import('jose')
+      return Math.floor(decodeJwt(bearerTokenOf(request)!).exp! * 1_000 - context.clock.wall())
+    },
+
     async redeemTicket(ticket, subject, host) {
       if (admissionOf(host, context).isOpen) return { user: ANONYMOUS, host }
       const [, lifetimeMs, token = ''] = /^(\d{1,10})\.(.*)$/.exec(ticket) ?? []
@@ -63,8 +70,9 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     },
 
     methodsFor(clientHost) {
-      const takesTokens = admissionOf(clientHost, context).withTokens.length > 0
-      return { takesPasswords: takesPasswords(clientHost), takesTokens }
+      const { withTokens, reachable } = admissionOf(clientHost, context)
+      const requiresTls = reachable.every(hasTls)
+      return { takesPasswords: takesPasswords(clientHost), takesTokens: withTokens.length > 0, requiresTls }
     },
 
     async open(login, request) {

@@ -331,8 +331,8 @@ export interface Caller extends Principal {
 
 /** Logins for a page, which must not keep a password. No other service accepts their tokens. */
 export interface Sessions {
-  /** Returns whether the listeners take passwords and OAuth tokens from a client. */
-  methodsFor(clientHost: string): { takesPasswords: boolean; takesTokens: boolean }
+  /** Returns whether the listeners take passwords and OAuth tokens from a client, and only with TLS. */
+  methodsFor(clientHost: string): { takesPasswords: boolean; takesTokens: boolean; requiresTls: boolean }
   /** Returns a bearer token that ends with the password. Throws like `host.auth.authenticate`. */
   open(
     login: { user: string; password: string },
@@ -347,6 +347,8 @@ export interface Sessions {
    * the user's password.
    */
   issueTicket(principal: Principal, subject: string, lifetimeMs: number): Promise<string>
+  /** Returns for how long the OAuth token of an authenticated request stays valid. Infinity without one. */
+  remainingMsOf(request: Pick<HttpRequest, 'header' | 'clientHost'>, caller: Caller): Promise<number>
   /** Returns the principal for the holder of a ticket. Throws an `HttpError` with status 401. */
   redeemTicket(ticket: string, subject: string, clientHost: string): Promise<Principal>
 }

@@ -7,6 +7,7 @@ import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { newCertificate } from '../../src/base/node/authority.ts'
 import { passwordOf } from '../support/fixtures/console-users.ts'
+import { builtPackage } from './browser.ts'
 import { type Site, test } from './fixture.ts'
 
 async function listen(
@@ -134,4 +135,14 @@ test('the page works under a name without TLS, and through a proxy with TLS and 
     expect((await live).status()).toBe(200)
     await page.getByRole('heading', { name: 'Overview' }).waitFor()
   }
+})
+
+test('the page asks for no password without TLS if the listeners all have it', async ({ site }) => {
+  const { createBroker } = await builtPackage()
+  await using broker = await createBroker({ console: true, tls: true, users: { ann: 'secret' } })
+  const { port } = new URL(broker.consoleUrl)
+  const remote = await site.visit(`http://broker.example:${port}/`)
+  await remote.getByText('only over TLS').waitFor()
+  expect(await remote.getByLabel('Password').count()).toBe(0)
+  await (await site.visit(`http://localhost:${port}/`)).getByLabel('Password').waitFor()
 })

@@ -22,7 +22,11 @@ const userOf = async (caller: Caller) => (await caller.call('GET /session', {}))
 test('without logins on the listeners, the caller is ANONYMOUS, and gets no token', () =>
   ConsoleFixture.play(async fixture => {
     expect(await userOf(fixture)).toBe('ANONYMOUS')
-    expect(await fixture.call('GET /login', {})).toEqual({ takesPasswords: false, takesTokens: false })
+    expect(await fixture.call('GET /login', {})).toEqual({
+      takesPasswords: false,
+      takesTokens: false,
+      requiresTls: false,
+    })
     await expect(logIn(fixture, 'ANONYMOUS')).rejects.toMatchObject({ status: 403 })
   }))
 

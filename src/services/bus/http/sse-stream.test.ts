@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+import { UnsecuredJWT } from 'jose'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
 import { openStream } from '../../../../test/support/clients/event-stream.ts'
@@ -306,5 +307,28 @@ describe('with logins', () => {
         expect(await statusOf(`t/stream?ticket=${ticket}`)).toEqual([401, undefined])
       },
       { users, brokers: 3 },
+    ))
+
+  test('a ticket ends with the OAuth token that has requested it', () =>
+    BusFixture.play(
+      async fixture => {
+        await fixture.console.createTopic('t')
+        const now = Math.floor(fixture.cluster.client.clock.wall() / 1_000)
+        const token = new UnsecuredJWT({ sub: 'ada', iat: now, exp: now + 60 }).encode()
+        const ada = new BusClient(fixture.cluster, 1, { authorization: `Bearer ${token}` })
+        const { json } = await ada.fetch('POST /events/v1/tickets', { topic: 't', seconds: 86_400 })
+        expect(Date.parse(json.expires) / 1_000).toBeCloseTo(now + 60, 0)
+        const browser = new BusClient(fixture.cluster, 1)
+        const stream = await follow(fixture, `t/stream?ticket=${json.ticket}`, undefined, browser)
+        await fixture.cluster.until(() => stream.hasEnded, 80_000)
+        expect(stream.notices('failure')[0].status).toBe(401)
+      },
+      {
+        users,
+        settings: {
+          'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
+          'loggerhead.oauthbearer.unsigned.enable': true,
+        },
+      },
     ))
 })

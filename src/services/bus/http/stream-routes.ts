@@ -93,9 +93,13 @@ export const streamRoutes = {
     },
     right: (_, { topic }) => [onTopic(topic, AclOperation.READ)],
     async serve(_, call, { topic, seconds }) {
-      const { host, principal } = call
-      const expiresMs = host.clock.wall() + seconds * 1_000
-      const ticket = await host.auth.sessions.issueTicket(principal, topic, seconds * 1_000)
+      const { host, principal, request } = call
+      const { sessions } = host.auth
+      // A token is still accepted shortly after its expiry, because clocks differ.
+      const remainingMs = Math.max(1_000, await sessions.remainingMsOf(request, principal))
+      const lifetimeMs = Math.min(seconds * 1_000, remainingMs)
+      const expiresMs = host.clock.wall() + lifetimeMs
+      const ticket = await sessions.issueTicket(principal, topic, lifetimeMs)
       return jsonResponse(
         200,
         { ticket, expires: new Date(expiresMs).toISOString() },
