@@ -4,6 +4,7 @@
  */
 
 import { dirname } from 'node:path'
+import { ExpiredRecordsError } from '../backup/expired-records.ts'
 import { isError } from '../base/built-ins.ts'
 import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/disk.ts'
 import { findPermissionAdvice } from '../base/file-permission.ts'
@@ -42,6 +43,7 @@ export function cliFailureOf(error: unknown): CliFailure {
     return { lines: [error.message], exitCode: 2 }
   if (error instanceof InputError) return failed(error.message)
   if (error instanceof DataFolderError) return failed(error.message)
+  if (error instanceof ExpiredRecordsError) return failed(error.message)
   if (error instanceof PortError) return failed(error.message)
   if (error instanceof StoreError) return failed(error.message)
   if (error instanceof UnlockableError) return failed(error.message)

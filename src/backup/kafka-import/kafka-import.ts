@@ -9,11 +9,13 @@ import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
 import type { Random } from '../../base/random.ts'
 import { newDecoySecret } from '../../cluster/controller/credential-alteration.ts'
+import { MetadataImage, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { METADATA_TOPIC_ID, MetadataLog } from '../../cluster/metadata/metadata-log.ts'
 import type { MetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import { Replica } from '../../cluster/replica/replica.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
+import type { Config } from '../../settings/load.ts'
 import {
   DataFolderError,
   findFolderOwner,
@@ -29,7 +31,9 @@ import { withDirectory } from '../../storage/directory/offline-directory.ts'
 import { syncCopy } from '../../storage/directory/sync-copy.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../../storage/log/partition-metadata.ts'
-import { parseFolderName } from '../../storage/log/segment-names.ts'
+import { folderName, parseFolderName } from '../../storage/log/segment-names.ts'
+import { type ExpiryChoice, settleExpiry } from '../expired-records.ts'
+import { findExpiringTopics, topicConfigChanges } from '../expired-segments.ts'
 import { type FoundPartition, type ImportPlan, planImport } from './import-plan.ts'
 import {
   type FolderTakeover,
@@ -57,6 +61,8 @@ export interface ImportOptions {
   /** Node id that is used if no folder has a `meta.properties` of Kafka. */
   nodeId: number
   hasServerProperties: boolean
+  /** The settings with which the broker will start, and what to do with the records that they expire. */
+  expiry?: { config: Config; choice: ExpiryChoice | undefined }
 }
 
 /** Result of an import, for the user. */
@@ -68,6 +74,8 @@ export interface KafkaImportResult extends ImportPlan {
   accessRules: number
   /** Number of users with a password. */
   users: number
+  /** Topics whose retention limits were removed, because they would have deleted records at once. */
+  unlimited: string[]
 }
 
 const HOLDER = 'loggerhead import'
@@ -98,11 +106,12 @@ export async function importKafka(options: ImportOptions): Promise<KafkaImportRe
       nowMs: options.clock.wall(),
       newTopicId: () => newUuid(options.random),
     })
+    const keeping = await keepExpired(options, plan, found)
     for (const { path, topicId } of plan.missingIds)
       await writePartitionMetadata(disk, path, Buffer.from(topicId, 'base64url'))
     const users = [...(metadata?.image.credentials.users ?? [])].length
     const secrets = users > 0 ? [newDecoySecret(options.random)] : []
-    await writeMetadata(options, folders[0]!, [...secrets, ...plan.changes])
+    await writeMetadata(options, folders[0]!, [...secrets, ...plan.changes, ...keeping.changes])
     for (const root of roots) await forgetShareEpochs(disk, root)
     for (const root of roots) await syncCopy(disk, root)
     await takeOverFolders(disk, folders)
@@ -113,10 +122,30 @@ export async function importKafka(options: ImportOptions): Promise<KafkaImportRe
       hasMetadata: metadata !== undefined,
       accessRules: metadata?.image.acls.count ?? 0,
       users,
+      unlimited: keeping.topics,
     }
   } finally {
     for (const lock of locks) await lock.release()
   }
+}
+
+/** Kafka may have been stopped for weeks, and these folders are the only copy of its records. */
+async function keepExpired(
+  { disk, clock, expiry }: ImportOptions,
+  plan: ImportPlan,
+  found: readonly FoundPartition[],
+) {
+  const metadata = new MetadataImage()
+  metadata.replayAll(plan.changes)
+  const paths = new Map(found.map(one => [folderName(one.topic, one.index), one.path]))
+  for (const [name, path] of paths) if (plan.strays.includes(path)) paths.delete(name)
+  const folderOf = ({ name }: TopicImage, index: number) => paths.get(folderName(name, index))
+  const stored = { disk, nowMs: clock.wall(), metadata, folderOf }
+  const kept = settleExpiry(
+    expiry ? await findExpiringTopics({ ...stored, config: expiry.config }) : [],
+    expiry?.choice,
+  )
+  return { topics: [...kept.keys()], changes: topicConfigChanges(metadata, kept) }
 }
 
 /** Throws if a folder does not exist. Without this check, locking the folder would create it. */

@@ -23,7 +23,7 @@ import type { Random } from '../../base/random.ts'
 import { followRecovery, recoverQuorum } from '../../cluster/membership/recover-quorum.ts'
 import { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { METADATA_LOG, readChanges } from '../../cluster/metadata/metadata-log.ts'
-import { encodeMetadataChange } from '../../cluster/metadata/metadata-records.ts'
+import { encodeMetadataChange, type MetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { hash } from '../../security/hashes.ts'
 import { CHECKPOINT_FILE } from '../../storage/directory/checkpoint.ts'
@@ -37,9 +37,13 @@ import {
 } from '../../storage/directory/data-folder.ts'
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { withDirectory } from '../../storage/directory/offline-directory.ts'
 import { restoreCopy } from '../../storage/directory/restore-copy.ts'
 import { JOURNAL_FOLDER } from '../../storage/journal/journal-files.ts'
+import { KEEP_EVERYTHING } from '../../storage/log/log-settings.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
+import type { RetentionConfigs } from '../../tiering/format/retention-configs.ts'
+import { topicConfigChanges } from '../expired-segments.ts'
 import { type CopyWork, copyFile } from '../partition-backup.ts'
 import { type RestorePlan, recoveryChanges } from './restore-plan.ts'
 import type { StoredBackup } from './stored-backup.ts'
@@ -60,6 +64,8 @@ export interface RestoreTarget {
 
 export interface RestoreWork extends CopyWork {
   random: Random
+  /** Settings that topics get in addition to their own, by the names of the topics. */
+  topicConfigs?: ReadonlyMap<string, RetentionConfigs>
   /** Called when the files of a broker are copied, and before they are read again to prepare them. */
   onCopied?(roots: readonly string[]): void
 }
@@ -170,13 +176,30 @@ async function restoreBroker(
     const wasLive = await isLiveCopy(disk, from, identity)
     await restoreCopy(folders[index]!, { wasLive, onPartition: () => work.onBytes(0) })
   }
-  if (!backup.hasOthers) return
   const holder = folders[backup.metadataFolder]!
+  const { topicConfigs = new Map() } = work
+  const configure = (metadata: MetadataImage) => topicConfigChanges(metadata, topicConfigs)
+  if (!backup.hasOthers) {
+    if (topicConfigs.size === 0) return
+    return withDirectory(holder, async directory => {
+      for (const { topic, ...replica } of [...directory.replicas])
+        await directory.openLog(replica, topic, KEEP_EVERYTHING)
+      await directory.start()
+      await appendChanges(directory, configure, clock.wall())
+    })
+  }
   const clusterUuid = sharedUuidOf(plan)
   if (backup === plan.primary) {
     await recoverQuorum(holder, async () => true, work.random, {
       clusterUuid: plan.backups.length > 1 ? clusterUuid : undefined,
-      prepare: directory => recoverPartitions(directory, plan, clock.wall()),
+      async prepare(directory) {
+        const recover = (metadata: MetadataImage) => [
+          ...recoveryChanges(plan, metadata),
+          ...configure(metadata),
+        ]
+        await appendChanges(directory, recover, clock.wall())
+        directory.rollback.isPrimary = true
+      },
     })
   } else {
     const { newestTerm, endOffset } = plan.primary
@@ -185,22 +208,21 @@ async function restoreBroker(
   }
 }
 
-/** Appends the recovery of all partitions to the metadata log. It takes effect when the broker starts. */
-async function recoverPartitions(
+/** Appends changes to the metadata log. They take effect when the broker starts. */
+async function appendChanges(
   directory: LogDirectory,
-  plan: RestorePlan,
+  changesOf: (metadata: MetadataImage) => MetadataChange[],
   timestamp: number,
 ): Promise<void> {
   const log = directory.findLog(METADATA_LOG)!
   // The metadata is read again, because the preparation of a live copy may have cut it.
   const metadata = new MetadataImage()
   await readChanges(log, changes => metadata.replayAll(changes))
-  const records = recoveryChanges(plan, metadata).map(one => ({ ...encodeMetadataChange(one), timestamp }))
+  const records = changesOf(metadata).map(one => ({ ...encodeMetadataChange(one), timestamp }))
   // The brokers of other backups may have different records of the present term at these offsets.
   await directory.beginTerm(log)
   for (let at = 0; at < records.length; at += CHANGES_PER_BATCH)
     await log.append(buildBatch(records.slice(at, at + CHANGES_PER_BATCH)), log.term).flight.committed
-  directory.rollback.isPrimary = true
 }
 
 /** Several hosts restore their backups on their own, so the new UUID must follow from the backups. */

@@ -28,6 +28,8 @@ const READ_BYTES = 1 << 20
 
 export interface BackupPartition {
   readonly index: number
+  /** The size of its log. */
+  readonly bytes: number
   /** Says which records of the partition the backups lack. Undefined if they have all. */
   readonly gap: string | undefined
   /** Yields the records in parts of bounded size. Each call begins at the start. */
@@ -65,6 +67,7 @@ export async function readTopic<Result>(
           !isCommitting(producerId)
         return {
           index,
+          bytes: log?.sizeBytes ?? 0,
           gap: gapOf(plan, topic, index, log),
           async *records() {
             if (log && !log.damage)

@@ -3,13 +3,20 @@
  *
  * @module-tag system
  */
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { createBroker, createCluster } from '../../index.ts'
+import { encode } from '../../protocol/codec.ts'
+import {
+  KafkaRecordType,
+  PartitionRecord,
+  TopicRecord,
+} from '../../protocol/internal/kafka-metadata-records.ts'
+import { buildBatch } from '../../protocol/record.ts'
 
 const LOG = '00000000000000000000.log'
 
@@ -43,6 +50,31 @@ test('import prints what it has taken over, and --undo what it has returned', as
     values: [],
     notes: { length: 1 },
   })
+})
+
+test('import requires a choice if retention would delete the records at the start', async () => {
+  const root = await kafkaFolder()
+  const topicId = /topic_id: (\S+)/.exec(String(readKafkaFile('golden-0', 'partition.metadata')))![1]!
+  const replicas = { replicas: [1], isr: [1], removingReplicas: [], addingReplicas: [] }
+  const records = [
+    [KafkaRecordType.TOPIC, encode(TopicRecord, 0, { name: 'golden', topicId })],
+    [KafkaRecordType.PARTITION, encode(PartitionRecord, 0, { partitionId: 0, topicId, ...replicas })],
+  ] as const
+  const framed = records.map(([type, bytes]) => ({
+    value: Buffer.concat([Buffer.from([1, type, 0]), bytes]),
+  }))
+  await mkdir(join(root, '__cluster_metadata-0'))
+  await writeFile(join(root, '__cluster_metadata-0', LOG), buildBatch(framed, { leaderEpoch: 1 }))
+  const file = join(await temporaryFolder(), 'server.properties')
+  await writeFile(file, `log.dirs=${root}\nlog.retention.ms=1\n`)
+  const notes = [expect.stringContaining('would immediately delete records of golden (retention.ms=')]
+  expect(await json('import', '--config', file)).toMatchObject({ code: 1, notes })
+  expect(await readdir(root)).not.toContain('apache-kafka')
+  const values = [{ unlimited: ['golden'] }]
+  expect(await json('import', '--config', file, '--expired', 'keep')).toMatchObject({ code: 0, values })
+  await using broker = await createBroker({ dataDir: root })
+  const { lines } = await runCommand(['config', 'get', 'topic', 'golden', '-b', broker.address])
+  expect(lines.join()).toMatch(/retention.ms +-1/)
 })
 
 /** Imports a folder, and lets it grow into a cluster in which all three brokers have `golden`. */

@@ -10,6 +10,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { configFrom } from '../config-options.ts'
+import { type ExpiredOption, expiredOption } from '../expired-option.ts'
 import { UsageError } from '../failure.ts'
 import { asRootOption, leaveRoot, type RootOptions } from '../leave-root.ts'
 import { ProgressLine } from '../output/progress.ts'
@@ -19,7 +20,7 @@ import { namesText, partitionsText } from '../output/table.ts'
 import { collectRepeated } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface ImportCommandOptions extends RootOptions {
+interface ImportCommandOptions extends RootOptions, ExpiredOption {
   config: string[]
   undo?: boolean
   force?: boolean
@@ -47,6 +48,7 @@ export function register(program: Command, terminal: Terminal): void {
       collectRepeated,
       [],
     )
+    .addOption(expiredOption())
     .option('--undo', 'return the directories to Kafka, including records written since the import')
     .option(
       '--force',
@@ -86,7 +88,7 @@ async function importFolders(
     return printResult({ terminal, options }, { roots, unknown }, () => returnedLines(roots, unknown))
   }
   const { importKafka } = await import('../../backup/kafka-import/kafka-import.ts')
-  // An import reads no records. Its time depends on the number of partitions, and on Kafka's metadata log.
+  // An import reads hardly any records. Its time depends on the number of partitions, and on Kafka's metadata log.
   const listing = new ProgressLine(terminal, world.clock)
   const reading = new ReadProgress(world.disk, terminal, world.clock)
   const metadataFolders = allRoots.map(root => `${root}/${METADATA_FOLDER}`)
@@ -100,6 +102,7 @@ async function importFolders(
     metadataRoot: metadataRoot && !roots.includes(metadataRoot) ? metadataRoot : undefined,
     nodeId: config.nodeId,
     hasServerProperties: hasConfig,
+    expiry: { config, choice: options.expired },
   }).finally(() => reading.end())
   const files = options.config.map(file => ` --config ${file}`).join('')
   const data = dirs.length > 0 ? ` --data ${roots.join(',')}` : ''
@@ -123,6 +126,7 @@ function* importedLines(imported: KafkaImportResult, authorizer: string): Iterab
       "retention was set in Kafka's server.properties, which was not provided (--config); all records are " +
         'kept until you set retention.ms',
     ],
+    [imported.unlimited, 'expired records are kept, and so are all others until you set a retention'],
     [
       imported.untiered,
       "tiered in Kafka; the records that are only in Kafka's remote storage cannot be read, and tiering is " +

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
@@ -155,6 +156,25 @@ test('an adoption waits until the copy has the longer retention of its original'
   await run(remedy)
   expect((await run('remote adopt --yes')).code).toBe(0)
   expect((await run('consume orders --exit --read-committed')).lines).toEqual(['a', 'b', 'c'])
+})
+
+test('an adoption requires a choice if retention would then delete records', async () => {
+  const { folder, url, broker, startOn, json } = await start()
+  // It expires only after the original has stopped, as in a recovery that takes a week.
+  const retention = 'retention.ms=86400000'
+  await cli(`topic create events -c remote.storage.enable=true -c ${retention} -b ${broker.address}`)
+  await cli(`backup ${folder}/backup --data ${folder}/data`)
+  const expiresAt = Date.now() + 2_500
+  await broker.produce('events', [{ value: 'late', timestamp: expiresAt - 86_400_000 }])
+  await expect.poll(() => json(`remote list ${url} -t events`)).toMatchObject([{ endOffset: 1 }])
+  await broker.close()
+  const restored = await startOn('backup')
+  const run = (line: string) => cli(`${line} -b ${restored.address}`)
+  await setTimeout(Math.max(0, expiresAt + 1 - Date.now()))
+  const notes = [expect.stringContaining(`would immediately delete records of events (${retention}):`)]
+  expect(await run('remote adopt --yes')).toMatchObject({ code: 1, lines: [], notes })
+  expect((await run('remote adopt --yes --expired keep')).code).toBe(0)
+  expect((await run('consume events --exit')).lines).toEqual(['late'])
 })
 
 test('a user who cannot see every topic adopts nothing', async () => {

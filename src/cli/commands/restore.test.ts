@@ -43,6 +43,51 @@ async function fruitIn(dataDir: string): Promise<string[]> {
   return await succeed(`consume fruit --exit -b ${broker.address}`)
 }
 
+describe('records that retention would delete after the start', () => {
+  const OLD = { value: 'apples', timestamp: 1_000 }
+  const config = { 'log.retention.check.interval.ms': 10 }
+
+  test('require a choice, and stay with --expired keep', async () => {
+    const folder = await temporaryFolder()
+    const topics = ['fruit', 'nuts']
+    await using broker = await createBroker({ dataDir: `${folder}/old`, topics })
+    await broker.produce('fruit', [OLD])
+    await broker.produce('nuts', [OLD, { value: 'keeps its segment' }])
+    await succeed(`backup ${folder}/monday --data ${folder}/old`)
+    const line = `restore ${folder}/monday --data ${folder}/new`
+    await expectRefusal(line, /would immediately delete records of fruit \(retention.ms=604800000\): add/)
+    const notes = [expect.stringContaining('requires a choice')]
+    expect(await loggerhead(`${line} --dry-run`)).toMatchObject({ code: 0, notes })
+    expect(await loggerhead(`${line} --dry-run --set log.retention.hours=-1`)).toMatchObject({ notes: [] })
+    expect(filesIn(`${folder}/new`)).toEqual([])
+
+    await succeed(`${line} --expired keep`)
+    expect((await succeed(`${line} --expired keep`))[0]).toContain('already been restored')
+    await using kept = await createBroker({ dataDir: `${folder}/new`, config })
+    await kept.createTopic('bread')
+    await kept.produce('bread', [OLD])
+    await expect.poll(() => kept.records('bread')).toEqual([])
+    expect(await kept.records('fruit')).toMatchObject([{ value: 'apples' }])
+
+    await succeed(`${line}2 --expired delete`)
+    await using emptied = await createBroker({ dataDir: `${folder}/new2`, config })
+    await expect.poll(() => emptied.records('fruit')).toEqual([])
+  })
+
+  test('stay in a cluster too', async () => {
+    const folder = await temporaryFolder()
+    await using cluster = await createCluster({ dataDir: `${folder}/old`, dev: true, topics: ['fruit'] })
+    await cluster.produce('fruit', [OLD])
+    await succeed(`backup ${folder}/monday --data ${folder}/old/2`)
+    const line = `restore ${folder}/monday --data ${folder}/new --nodes 3`
+    await expectRefusal(line, /--expired keep/)
+    await succeed(`${line} --expired keep`)
+    await using kept = await createCluster({ dataDir: `${folder}/new`, dev: true, config })
+    expect((await succeed(`config get topic fruit -b ${kept.brokers}`)).join()).toMatch(/retention.ms +-1/)
+    expect(await kept.records('fruit')).toMatchObject([{ value: 'apples' }])
+  })
+})
+
 test('shows the plan, restores a broker, and leaves the backup as it is', async () => {
   const folder = await backedUp()
   const [before, line] = [filesIn(`${folder}/monday`), `restore ${folder}/monday --data ${folder}/new`]

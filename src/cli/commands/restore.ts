@@ -5,6 +5,7 @@
 import type { Command } from 'commander'
 import { withFolderOptions } from '../config-options.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { expiredOption } from '../expired-option.ts'
 import { UsageError } from '../failure.ts'
 import { asRootOption } from '../leave-root.ts'
 import { collectRepeated } from '../repeated.ts'
@@ -16,7 +17,7 @@ type RestoreOptions = FolderRestoreOptions &
   ClusterFlags &
   Omit<TopicRestoreOptions, 'topic'> & { topic?: string }
 
-const COMMON_FLAGS = ['--dry-run', '--partial', '--as-root', '--json']
+const COMMON_FLAGS = ['--dry-run', '--partial', '--expired', '--as-root', '--json']
 const FOLDER_FLAGS = ['--config', '--set', '--data', '--nodes', '--workers']
 
 const examples = `
@@ -41,6 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
     .argument('<backup...>', 'a backup; one per broker if no single broker has all partitions')
     .option('--dry-run', 'verify the backup and show the plan without changing anything')
     .option('--partial', 'restore what is available, even if the backup is incomplete or corrupt')
+    .addOption(expiredOption())
     .addOption(asRootOption())
     .addHelpText('after', examples)
   withFolderOptions(command)

@@ -1,22 +1,27 @@
 /** `loggerhead remote adopt`: lets a restored cluster take over the bucket of its original. */
 
 import type { Command } from 'commander'
+import { keptLines, settleExpiry } from '../../../backup/expired-records.ts'
 import { adoptBucket, requireAdoptionRights } from '../../../client/admin/adoption.ts'
+import { alterConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import type { RetentionConfigs } from '../../../tiering/format/retention-configs.ts'
 import { type ConfigOptions, withSettingsOptions } from '../../config-options.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
+import { type ExpiredOption, expiredOption } from '../../expired-option.ts'
 import { InputError } from '../../failure.ts'
 import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
+import { findExpiringAtAdoption } from '../../restore/expiring-uploads.ts'
 import { findOriginal, placeNewerGroups } from '../../restore/newer-groups.ts'
 import type { Terminal } from '../../terminal.ts'
 import { objectStoreOfCluster, withObjectStoreAt } from './object-store-flags.ts'
 
-interface AdoptOptions extends ClusterFlags, Pick<ConfigOptions, 'config' | 'set'> {
+interface AdoptOptions extends ClusterFlags, ExpiredOption, Pick<ConfigOptions, 'config' | 'set'> {
   force?: boolean
   discard?: boolean
   yes?: boolean
@@ -57,6 +62,7 @@ export function registerAdopt(remote: Command, terminal: Terminal): void {
       .description('let a restored or copied cluster take over the bucket of the original cluster')
       .option('--discard', "keep only this cluster's records, and discard those uploaded by a clone")
       .option('--force', 'continue even if records on the brokers or in the bucket are lost')
+      .addOption(expiredOption())
       .option('--yes', 'skip the confirmation prompt'),
     adopt,
   )
@@ -68,15 +74,19 @@ async function adopt(run: ClusterRun<AdoptOptions>): Promise<void> {
   const warning = [...WARNING]
   if (options.force) warning.push(FORCE_WARNING)
   if (options.discard) warning.push(DISCARD_WARNING)
-  const snapshot = await findSnapshot(client, options).catch(error => {
+  const { snapshot, expiring } = await readStore(client, options).catch(async error => {
     if (!(error instanceof InputError || error instanceof KafkaError)) throw error
     terminal.note(
-      'warning: groups created after the copy get no offsets, because this command cannot read the object ' +
-        `store: ${error.message}. It reads credentials from the environment or from --config FILE`,
+      'warning: groups created after the copy get no offsets, and all records count as old, because this ' +
+        `command cannot read the object store: ${error.message}. It reads credentials from the environment ` +
+        'or from --config FILE',
     )
-    return undefined
+    return { snapshot: undefined, expiring: await findExpiringAtAdoption(client, undefined) }
   })
+  const kept = settleExpiry(expiring, options.expired)
   if (!(await isConfirmed(run, warning, 'Is the original cluster permanently shut down?'))) return
+  await configureTopics(client, kept)
+  for (const line of keptLines(kept)) terminal.note(withOwnCommand(line, terminal.command))
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
   const progress = new ProgressLine(terminal, client.clock)
@@ -110,8 +120,22 @@ async function adopt(run: ClusterRun<AdoptOptions>): Promise<void> {
   if (failed.length > 0) terminal.exit(1)
 }
 
-async function findSnapshot(client: KafkaClient, options: AdoptOptions) {
-  if (options.discard) return undefined
+async function readStore(client: KafkaClient, options: AdoptOptions) {
   const address = await objectStoreOfCluster(client)
-  return address.url ? withObjectStoreAt(address, options, store => findOriginal(client, store)) : undefined
+  if (!address.url) return { snapshot: undefined, expiring: [] }
+  return withObjectStoreAt(address, options, async store => ({
+    snapshot: options.discard ? undefined : await findOriginal(client, store),
+    expiring: await findExpiringAtAdoption(client, store),
+  }))
+}
+
+/** The metadata log has these settings before the end of the read-only mode, so no leader deletes first. */
+async function configureTopics(client: KafkaClient, topics: ReadonlyMap<string, RetentionConfigs>) {
+  for (const [topic, configs] of topics) {
+    const changes = Object.entries(configs).map(
+      ([name, value]) => ({ operation: 'set', name, value }) as const,
+    )
+    const error = await alterConfigs(client, { type: 'topic', name: topic }, changes)
+    if (error) throw error
+  }
 }

@@ -1,12 +1,15 @@
 /** `loggerhead restore` without `--topic`: checks the backups, shows the plan, and fills the data folders. */
 import { SNAPSHOT_COPY } from '../../../backup/backup.ts'
+import { EXPIRY_SETTINGS, expiryText, keptLines, settleExpiry } from '../../../backup/expired-records.ts'
+import { findExpiringTopics } from '../../../backup/expired-segments.ts'
 import {
   inspectTargets,
   listNeeded,
   type RestoreTarget,
   restoreFolders,
 } from '../../../backup/restore/restore-folders.ts'
-import type { RestorePlan } from '../../../backup/restore/restore-plan.ts'
+import { findSource, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
+import { replicaKey } from '../../../backup/restore/stored-backup.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Disk } from '../../../base/disk.ts'
 import { findLink, mayFill } from '../../../base/node/file-owner.ts'
@@ -14,11 +17,15 @@ import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { NodeRandom } from '../../../base/node/node-random.ts'
 import { processUserId } from '../../../base/runtime.ts'
-import { ConfigResourceCode } from '../../../cluster/metadata/metadata-image.ts'
+import { ConfigResourceCode, type TopicImage } from '../../../cluster/metadata/metadata-image.ts'
 import { isTiered } from '../../../cluster/metadata/tier-table.ts'
-import type { Config } from '../../../settings/load.ts'
+import { synonymsOf } from '../../../settings/broker-settings.ts'
+import { type Config, loadConfig } from '../../../settings/load.ts'
+import { topicSettings } from '../../../settings/topic-settings.ts'
 import { checkDirectory } from '../../../storage/directory/check.ts'
-import { type ConfigOptions, folderConfigFrom } from '../../config-options.ts'
+import { folderName } from '../../../storage/log/segment-names.ts'
+import { type ConfigOptions, folderConfigFrom, sourcesOf } from '../../config-options.ts'
+import type { ExpiredOption } from '../../expired-option.ts'
 import { InputError } from '../../failure.ts'
 import { leaveRoot, type RootOptions } from '../../leave-root.ts'
 import { parseCount } from '../../numbers.ts'
@@ -29,7 +36,7 @@ import { bytesText, namesText, pairLines, partitionsText, timeText } from '../..
 import type { CommandRun, Terminal } from '../../terminal.ts'
 import { readPlan, requireWhole, withProgress } from './shared-steps.ts'
 
-export interface FolderRestoreOptions extends ConfigOptions, RootOptions {
+export interface FolderRestoreOptions extends ConfigOptions, RootOptions, ExpiredOption {
   nodes?: string
   workers?: string
   dryRun?: boolean
@@ -62,6 +69,11 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     return printResult(run, { ...summary, restored: true, steps }, () => lines)
   }
   if (!options.dryRun && own.length > 0) await requireAccess(roots)
+  const expiring = await findExpiringIn(disk, plan, options, clock.wall())
+  // A dry run also verifies backups on a schedule, and most backups have some records that have expired since.
+  const isUndecided = options.dryRun && options.expired === undefined && expiring.length > 0
+  if (isUndecided) terminal.note(`a restore requires a choice, because ${expiryText(expiring)}`)
+  const topicConfigs = settleExpiry(isUndecided || own.length === 0 ? [] : expiring, options.expired)
   const planned = planLines(plan, targets, bytes)
   if (!options.json) await printResult(run, undefined, () => [...planned, ''])
   const checked = (options.dryRun ? plan.backups : own).flatMap(({ folders }) => folders)
@@ -69,6 +81,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   requireWhole(run, gaps)
   for (const { path, problems } of plan.backups)
     if (problems.length > 0) terminal.note(`${path} had a problem when it was created: ${problems[0]}`)
+  for (const line of keptLines(topicConfigs)) terminal.note(line)
   const result = { ...summary, bytes, gaps, restored: !options.dryRun, steps }
   if (options.dryRun)
     return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
@@ -78,6 +91,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
       disk: reading.disk,
       clock,
       random: new NodeRandom(),
+      topicConfigs,
       onBytes,
       onCopied: (copied: readonly string[]) => void reading.begin('preparing', copied),
     }
@@ -129,6 +143,18 @@ function findTargets(
         `${nodeId}: set node.id=${primary.nodeId}`,
     )
   return [{ nodeId, roots }]
+}
+
+async function findExpiringIn(disk: Disk, plan: RestorePlan, options: ConfigOptions, nowMs: number) {
+  const defaults = EXPIRY_SETTINGS.flatMap(name => synonymsOf(topicSettings[name].broker!))
+  const config = loadConfig({ ...(await sourcesOf(options)), only: ['node.id', 'broker.id', ...defaults] })
+  const folderOf = (topic: TopicImage, index: number) => {
+    const stored = findSource(plan.backups, topic, index)?.backup.replicas.get(
+      replicaKey(topic.topicId, index),
+    )
+    return stored && `${stored.root}/${folderName(topic.name, index)}`
+  }
+  return findExpiringTopics({ disk, nowMs, config, metadata: plan.primary.metadata, folderOf })
 }
 
 /** Fails before the check of the backup, which may take hours. */

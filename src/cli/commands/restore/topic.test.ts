@@ -227,18 +227,43 @@ test('creates nothing from a damaged partition, or if a retention that nobody ch
   for (const options of ['--as copy --dry-run', '--as copy'])
     expect(await restore(options)).toMatchObject({
       code: 1,
-      notes: [expect.stringContaining('--topic-config retention.ms=-1')],
+      notes: [expect.stringContaining('add --expired keep')],
     })
   expect((await cli('topic list')).lines.join()).not.toContain('copy')
   expect(await restore('--as brief --topic-config retention.ms=7d')).toMatchObject({
     code: 0,
-    notes: [expect.stringContaining('soon delete the records')],
+    notes: [],
   })
   expect((await restore('--as kept --topic-config retention.ms=-1')).notes).toEqual([])
   const file = await open(`${folder}/monday/orders-0/00000000000000000000.log`, 'r+')
   await file.write('rot', 66).finally(() => file.close())
   expect((await restore('--as rotten --topic-config retention.ms=-1')).code).toBe(1)
   expect((await cli('topic list')).lines.join()).not.toContain('rotten')
+})
+
+test.each([
+  ['retention.ms', 3_600_000, 1_000],
+  ['retention.bytes', 10, Date.now()],
+])("requires a choice if the topic's own %s would delete the copy", async (setting, limit, timestamp) => {
+  const { broker, cli, backUp, restore, values } = await start(`-c ${setting}=${limit}`)
+  await broker.produce('orders', [{ value: 'apples', timestamp }])
+  await backUp()
+  await cli(`topic create empty -c ${setting}=${limit}`)
+  const settingsOf = async (topic: string) => (await cli(`config get topic ${topic}`)).lines.join()
+  for (const name of ['copy', 'empty']) {
+    const notes = [
+      expect.stringContaining(`would immediately delete records of ${name} (${setting}=${limit})`),
+    ]
+    expect(await restore(`--as ${name}`)).toMatchObject({ code: 1, lines: [], notes })
+    expect(await values(name)).toEqual([])
+    expect((await restore(`--as ${name} --expired keep`)).code).toBe(0)
+    expect([await values(name), await settingsOf(name)]).toEqual([
+      ['apples'],
+      expect.stringMatching(`${setting} +-1`),
+    ])
+  }
+  expect(await restore('--as brief --expired delete')).toMatchObject({ code: 0, notes: [] })
+  expect(await settingsOf('brief')).toMatch(new RegExp(`${setting} +${limit}`))
 })
 
 test.each([

@@ -1,4 +1,5 @@
 /** `loggerhead restore --topic`: copies the committed records of one topic into a running cluster. */
+import { findExpiring, keptLines, settleExpiry } from '../../../backup/expired-records.ts'
 import {
   compareTarget,
   copyRecords,
@@ -32,6 +33,7 @@ import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
 import { isSchemaSetting } from '../../../settings/schema-settings.ts'
 import { topicSettings } from '../../../settings/topic-settings.ts'
 import type { ClusterRun } from '../../connect/cluster-flags.ts'
+import type { ExpiredOption } from '../../expired-option.ts'
 import { InputError } from '../../failure.ts'
 import type { RootOptions } from '../../leave-root.ts'
 import { printResult } from '../../output/results.ts'
@@ -39,7 +41,7 @@ import { namesText, pairLines, partitionsText, recordsText, timeText } from '../
 import { parseSettingPair } from '../../repeated.ts'
 import { readPlan, requireWhole, withProgress } from './shared-steps.ts'
 
-export interface TopicRestoreOptions extends RootOptions {
+export interface TopicRestoreOptions extends RootOptions, ExpiredOption {
   topic: string
   as?: string
   topicConfig: string[]
@@ -130,9 +132,12 @@ async function copyTopic(
   const wanted = newTopicOf(run, plan, topic, name, defaults)
   const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
   const survey = await withProgress(progress('checking'), onBytes => surveyPartitions(sources, onBytes))
-  if (!existing) requireRetention(run, wanted, defaults, survey)
   const present = existing?.reduce((sum, { end }) => sum + end, 0) ?? 0
   if (present > survey.records) throw new ForeignRecordsError(`${name} has more records than the backup`)
+  const settings = existing ? await readSettings(run, name) : new Map([...defaults, ...wanted.configs])
+  const kept = settleRetention(run, name, settings, sources, survey)
+  const unlimited = Object.entries(kept.get(name) ?? {})
+  for (const [key, value] of unlimited) wanted.configs.set(key, value)
   const { path, timeMs } = plan.primary
   const result = { backup: path, time: timeText(timeMs), topic: topic.name, target: name, gaps }
   const counts = { partitions: sources.length, records: survey.records, present }
@@ -150,13 +155,14 @@ async function copyTopic(
       ]),
       '',
     ])
-  warnOfRetention(run, name, existing ? await readSettings(run, name) : await create(run, wanted), survey)
+  if (!existing) await create(run, wanted)
+  for (const line of keptLines(kept)) terminal.note(line)
   if (options.dryRun)
     return printResult(run, { ...result, ...counts, restored: false }, () => [
       'The topic can be restored. Nothing was changed.',
     ])
   await client.requireTopic(name)
-  const resetSettings = await relaxSettings(run, wanted, survey)
+  const resetSettings = await relaxSettings(run, wanted, survey, existing ? unlimited : [])
   const newId = await newProducerId(client)
   await withProgress(progress('copying', survey.bytes), onBytes =>
     forEachConcurrently(PARTITIONS_AT_ONCE, sources, source => {
@@ -242,12 +248,11 @@ function newTopicOf(
     const value = oldDefaults.get(topicSettings[key].broker!)
     return value === undefined || value === defaults.get(key) ? [] : [[key, value] as const]
   })
-  const given = options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))
   return {
     name,
     partitions: topic.partitions.length,
     replicationFactor,
-    configs: new Map([...inherited, ...stored, ...given]),
+    configs: new Map([...inherited, ...stored, ...givenConfigs(options)]),
   }
 }
 
@@ -256,54 +261,31 @@ function describeNew({ name, replicationFactor, configs }: AdminNewTopic): strin
   return `${name}, a new topic with replication factor ${replicationFactor}${settings}`
 }
 
-/** Returns the settings of the new topic. */
 async function create({ client, terminal, options }: Run, wanted: AdminNewTopic) {
   const [created] = await createTopics(client, [wanted], { validateOnly: options.dryRun === true })
   if (created!.error?.error === 'INVALID_CONFIG')
     terminal.note('--topic-config NAME=VALUE overrides a setting')
   if (created!.error) throw created!.error
   if (!options.dryRun) await waitForMetadata(client, [wanted.name], ({ errorCode }) => errorCode === 0)
-  return created!.configs
 }
 
-/** Returns the time from which a topic keeps records, or undefined if it keeps all of these. */
-function findExpiry(
-  { client }: Run,
+/** Returns the settings that the target needs to keep the records, if the user wants that. */
+function settleRetention(
+  { client, options }: Run,
+  name: string,
   settings: CreatedTopic['configs'],
+  sources: readonly BackupPartition[],
   { oldestTimestamp }: PartitionSurvey,
 ) {
-  const retentionMs = Number(settings.get('retention.ms') ?? -1)
-  const keptFromMs = client.clock.wall() - retentionMs
-  const deletes = retentionMs >= 0 && settings.get('cleanup.policy')?.includes('delete')
-  return deletes && oldestTimestamp < keptFromMs ? timeText(keptFromMs) : undefined
+  const configs = Object.fromEntries(Array.from(settings, ([key, value]) => [key, value ?? '']))
+  // The copy gets other segments than the original, so its first one may be of any size.
+  const parts = sources.map(({ bytes }) => ({ retainedFromMs: oldestTimestamp, remainingBytes: bytes - 1 }))
+  const expiring = findExpiring(name, configs, parts, client.clock.wall())
+  return settleExpiry(expiring ? [expiring] : [], options.expired, givenConfigs(options))
 }
 
-/** A backup lacks the file of settings, so the original may have had a longer retention. */
-function requireRetention(
-  run: Run,
-  { name, configs }: AdminNewTopic,
-  defaults: CreatedTopic['configs'],
-  survey: PartitionSurvey,
-): void {
-  const expiry = !configs.has('retention.ms') && findExpiry(run, new Map([...defaults, ...configs]), survey)
-  if (expiry)
-    throw new InputError(
-      `nothing was changed, because the cluster's default retention would delete the records of ${name} from before ${expiry}: add --topic-config retention.ms=-1 to keep them, or --topic-config retention.ms=${defaults.get('retention.ms')} to accept that`,
-    )
-}
-
-function warnOfRetention(
-  run: Run,
-  topic: string,
-  settings: CreatedTopic['configs'],
-  survey: PartitionSurvey,
-): void {
-  const expiry = findExpiry(run, settings, survey)
-  if (expiry)
-    run.terminal.note(
-      `retention.ms of ${topic} will soon delete the records from before ${expiry}. To keep them, restore ` +
-        'to a new topic with --topic-config retention.ms=-1',
-    )
+function givenConfigs({ topicConfig }: TopicRestoreOptions): Map<string, string> {
+  return new Map(topicConfig.map(pair => parseSettingPair(pair, '--topic-config')))
 }
 
 /**
@@ -316,8 +298,16 @@ function suspensionOf(name: string, value: string, { hasNullKeys }: PartitionSur
   return name === 'cleanup.policy' && value.includes('compact') && hasNullKeys ? '' : undefined
 }
 
-/** Lets the topic accept the records as they are. Returns the function that undoes this. */
-async function relaxSettings({ client }: Run, wanted: AdminNewTopic, survey: PartitionSurvey) {
+/**
+ * Lets the topic accept the records as they are. Returns the function that undoes this, except for the
+ * `lasting` settings.
+ */
+async function relaxSettings(
+  { client }: Run,
+  wanted: AdminNewTopic,
+  survey: PartitionSurvey,
+  lasting: readonly [string, string][],
+) {
   const resource = { type: 'topic', name: wanted.name } as const
   const described = await client.retry(() => describeConfigs(client, resource))
   const present = new Map(described.map(one => [one.name, one]))
@@ -325,6 +315,7 @@ async function relaxSettings({ client }: Run, wanted: AdminNewTopic, survey: Par
   const [relaxing, resetting]: [AdminConfigChange[], AdminConfigChange[]] = [[], []]
   const changeOf = (name: string, value: string | null = null) =>
     ({ operation: value === null ? 'delete' : 'set', name, value }) as const
+  for (const [name, value] of lasting) relaxing.push(changeOf(name, value))
   for (const { name, value, isNeeded } of PERMISSIVE) {
     const { value: now = null, source } = present.get(name) ?? {}
     if (now !== null && isNeeded(now, survey, nowMs)) {
