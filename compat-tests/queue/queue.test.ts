@@ -183,14 +183,16 @@ scenario('redrive sends rejected jobs back once, with their headers', 'letters',
   await fixture.cli('config set group $ errors.deadletterqueue.topic.name=dlq.$')
   await fixture.add('good', 'bad')
   await fixture.work(2, job => (String(job.value) === 'bad' ? job.reject() : undefined))
+  // Apache Kafka's letters lack the id of their topic.
+  const redrive = () => fixture.cli('group redrive $ --unverified send --json')
   return {
     letter: await fixture.cli('consume dlq.$ -n 1 -f %v|%h{%k=%v\\n}').then(lines => lines.filter(isKafkas)),
-    redriven: [await fixture.cli('group redrive $ --json'), await fixture.cli('group redrive $ --json')],
+    redriven: [await redrive(), await redrive()],
     jobs: await fixture.cli('consume $ --share $ -n 1 -f %o,%c,%v,%h{%k=%v;}\\n'),
   }
 })
 
-const isKafkas = (line: unknown) => String(line).includes('__dlq.errors.')
+const isKafkas = (line: unknown) => /__dlq\.errors\.(?!topic\.id)/.test(String(line))
 
 scenario('the commands consume, describe, move and delete a share group', 'commands', async fixture => {
   await fixture.add('a', 'b', 'c')
