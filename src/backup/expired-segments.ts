@@ -81,7 +81,7 @@ async function readOldestSegment(disk: Disk, folder: string, keptFromMs: number)
   let largest = indexed ?? -1
   // Only the index of a closed segment is sure to have its largest timestamp.
   if (largest < keptFromMs && (largest < 0 || others.length === 0))
-    await withFile(disk, `${folder}/${segmentName(baseOffset, '.log')}`, { mode: 'read' }, file =>
+    await withFile(disk, `${folder}/${segmentName(baseOffset, '.log')}`, 'read', file =>
       walkSegment(new SegmentBytes(file), {
         ...oldest,
         offset: baseOffset,
