@@ -116,10 +116,16 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     expect(await cli('schema create a ./bad.avsc')).toMatchObject(failure('bad.avsc: a is in mode READONLY'))
   })
 
-  test('says so if a subject or a setting may be misspelled', async () => {
-    const { cli } = await openRegistry()
-    for (const line of ['schema check typo ./one.avsc', 'schema config typo FULL', 'schema mode typo'])
-      expect(await cli(line)).toMatchObject(failure('typo has no versions', 0))
+  test('fails if a subject or a setting may be misspelled', async () => {
+    const { cli, run } = await openRegistry()
+    await run('schema create orders ./one.avsc')
+    const lines = ['check order ./bad.avsc', 'config order', 'mode order READONLY', 'config order FULL']
+    for (const line of lines)
+      expect(await cli(`schema ${line}`)).toMatchObject(
+        failure('there is no subject order, did you mean orders?'),
+      )
+    await run('schema check a ./bad.avsc --new', 'schema config b FULL --new', 'schema check b ./bad.avsc')
+    await run('schema config c --set alias=orders', 'schema check c ./two.avsc')
     expect(await cli('schema config full')).toMatchObject(failure('write FULL in upper case', 2))
     expect(await cli('schema config --set foo=1')).toMatchObject(failure('--set foo: must be one of', 2))
   })
@@ -292,11 +298,17 @@ describe('loggerhead schema', { tags: 'system' }, () => {
     ])
   })
 
-  test('an export with a login says how much it has, because rights may hide subjects', async () => {
-    const { cli } = await openRegistry({ users: { ann: 'secret' } })
-    expect(await cli('schema export --user ann', { env: { LOGGERHEAD_PASSWORD: 'secret' } })).toMatchObject(
-      failure('versions in the export: 0; subjects that this user is not authorized to see are omitted', 0),
-    )
+  test('an export fails if ACLs hide a subject, unless a part is wanted', async () => {
+    const config = {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': true,
+    }
+    const { cli, run } = await openRegistry({ config })
+    await run('schema create orders-value ./one.avsc', 'schema create :.hr:salaries-value ./id.json')
+    expect((await run('schema export')).join()).toContain('salaries')
+    await run('acl create --allow-principal ann --operation all --topic salaries')
+    expect(await cli('schema export')).toMatchObject({ ...failure('ACLs hide some subjects'), lines: [] })
+    expect((await run('schema export --partial')).join().match(/\w+-value/g)).toEqual(['orders-value'])
   })
 
   test('exports more versions than one response has', async () => {

@@ -14,7 +14,7 @@ import { printList, printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
 import { collectRepeated, parsePair } from '../repeated.ts'
 import { type RegistryRun, withRegistry } from '../schemas/registry-client.ts'
-import { checkSchema, createSchema, warnIfEmpty } from '../schemas/schema-files.ts'
+import { checkSchema, createSchema, type NewOption, requireSubject } from '../schemas/schema-files.ts'
 import { exportSchemas, importSchemas } from '../schemas/transfer.ts'
 import type { Terminal } from '../terminal.ts'
 
@@ -60,7 +60,12 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--deleted', 'include soft-deleted versions'),
   )
   add('create', 'register a schema, and the files that a .proto file imports', createSchema, withFile)
-  add('check', 'check whether a schema is compatible, and explain any incompatibility', checkSchema, withFile)
+  add(
+    'check',
+    'check whether a schema is compatible, and explain any incompatibility',
+    checkSchema,
+    command => withNew(withFile(command)),
+  )
   add('delete', 'soft-delete a subject or a version; its records can still be read', remove, command =>
     command
       .argument('<subject>', 'the subject')
@@ -69,7 +74,7 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--yes', 'skip the confirmation prompt'),
   )
   add('config', 'show or change the compatibility level and other settings', configure, command =>
-    command
+    withNew(command)
       .argument('[subject]', SCOPE)
       .argument('[level]', 'NONE, BACKWARD, FORWARD or FULL; the last three also with _TRANSITIVE')
       .option(
@@ -81,16 +86,22 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--reset', 'remove the existing overrides first'),
   )
   add('mode', 'show or change whether schemas can be registered', changeMode, command =>
-    command
+    withNew(command)
       .argument('[subject]', SCOPE)
       .argument('[mode]', 'READWRITE, READONLY or IMPORT')
       .option('--force', 'set IMPORT even if there are schemas')
       .option('--reset', 'remove the mode override'),
   )
-  add('export', 'print all schemas with their ids and settings, as JSON', exportSchemas)
+  add('export', 'print all schemas with their ids and settings, as JSON', exportSchemas, command =>
+    command.option('--partial', 'export even if ACLs hide some subjects'),
+  )
   add('import', 'import schemas from an export, preserving their ids', importSchemas, command =>
     command.argument('<file>', 'the output of loggerhead schema export, or - for standard input'),
   )
+}
+
+function withNew(command: Command): Command {
+  return command.option('--new', 'accept a subject that does not exist yet')
 }
 
 function withFile(command: Command): Command {
@@ -212,7 +223,7 @@ function scopeAndValue(
 }
 
 async function configure(
-  run: RegistryRun<{ set: string[]; reset?: boolean }>,
+  run: RegistryRun<{ set: string[]; reset?: boolean } & NewOption>,
   args: ScopeArguments,
 ): Promise<void> {
   const { registry, options } = run
@@ -220,9 +231,11 @@ async function configure(
   const place = urlPath`/config/${scope}`
   const changes = options.set.map(parseSetting)
   if (compatibility !== undefined) changes.push(['compatibility', compatibility])
+  // An alias never has versions of its own.
+  if (!isContext(scope) && !changes.some(([name]) => name === 'alias')) await requireSubject(run, scope)
   if (options.reset) await registry.find(v.unknown(), 'DELETE', place)
   if (changes.length > 0) await registry.send('PUT', place, Object.fromEntries(changes))
-  await showSettings(run, scope, place)
+  await showSettings(run, place)
 }
 
 /** Returns a field of a request. Its value is a flag, null or an object if the text is one. */
@@ -240,21 +253,21 @@ function parseSetting(pair: string): [string, unknown] {
 }
 
 async function changeMode(
-  run: RegistryRun<{ force?: boolean; reset?: boolean }>,
+  run: RegistryRun<{ force?: boolean; reset?: boolean } & NewOption>,
   args: ScopeArguments,
 ): Promise<void> {
   const { registry, options } = run
   const [scope, mode] = scopeAndValue(args, REGISTRY_MODES)
   const place = urlPath`/mode/${scope}`
+  if (!isContext(scope)) await requireSubject(run, scope)
   if (options.reset) await registry.find(v.unknown(), 'DELETE', place)
   if (mode !== undefined)
     await registry.send('PUT', place + urlPath`?force=${options.force ?? false}`, { mode })
-  await showSettings(run, scope, place)
+  await showSettings(run, place)
 }
 
 /** Prints the config or the mode that applies, whether it is inherited or not. */
-async function showSettings(run: RegistryRun, scope: string, place: string) {
-  if (!isContext(scope)) await warnIfEmpty(run, scope)
+async function showSettings(run: RegistryRun, place: string) {
   const settings = await run.registry.read(v.looseObject({}), 'GET', `${place}?defaultToGlobal=true`)
   await printResult(run, settings, () =>
     pairLines(

@@ -28,6 +28,8 @@ const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 /** The most entries that a registry returns for `/schemas`. */
 const PAGE_ENTRIES = 1_000
 
+const Visibility = v.object({ hidesSubjects: v.boolean() })
+
 export type RegistryRun<Options = unknown> = CommandRun<Options & ClusterFlags> & {
   readonly registry: RegistryClient
 }
@@ -81,6 +83,14 @@ export class RegistryClient extends RegistryApi {
 
   subjects(): Promise<string[]> {
     return this.read(v.array(v.string()), 'GET', '/subjects')
+  }
+
+  /** Returns whether the lists omit subjects for this user, or undefined if the registry does not tell. */
+  async hidesSubjects(): Promise<boolean | undefined> {
+    const response = await this.#rest.exchange('GET', '/schemas/visibility')
+    if (response.status >= 500)
+      throw new RegistryResponseError(response.status, `${response.origin} has failed`)
+    return v.is(Visibility, response.result) ? response.result.hidesSubjects : undefined
   }
 
   /** Returns the versions that `/schemas` lists for a query, from all its pages. */

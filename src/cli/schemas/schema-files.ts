@@ -2,6 +2,7 @@
  * `loggerhead schema create` and `check`: register or judge a schema from a file, together with the files
  * that it imports.
  */
+import * as v from 'valibot'
 import type { RegistryReference } from '../../apply/schemas/registry-api.ts'
 import {
   isRefusal,
@@ -13,6 +14,8 @@ import {
   schemaTypeOf,
   summaryOf,
 } from '../../apply/schemas/schema-files.ts'
+import { didYouMean } from '../../base/did-you-mean.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import { readInputFile } from '../../base/node/input-file.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { SchemaType } from '../../schemas/format.ts'
@@ -28,6 +31,10 @@ export interface FileOptions extends ClusterFlags {
   reference: string[]
   protoPath: string[]
   normalize?: boolean
+}
+
+export interface NewOption {
+  new?: boolean
 }
 
 export async function createSchema(
@@ -48,23 +55,34 @@ export async function createSchema(
 
 /** Says what `createSchema` would do, and changes nothing. */
 export async function checkSchema(
-  run: RegistryRun<FileOptions>,
+  run: RegistryRun<FileOptions & NewOption>,
   [subject, file]: [string, string],
 ): Promise<void> {
   const { registry, terminal, options } = run
   const files = await readFiles(run, subject, file).catch(asInputError)
   const verdicts = await judgeSchemas(registry, files, options).catch(asInputError)
-  await warnIfEmpty(run, subject)
+  // A file that is invalid is reported first, because that needs no subject.
+  if (!verdicts.some(isRefusal)) await requireSubject(run, subject)
   await printResult(run, verdicts, () =>
     verdicts.flatMap(one => [summaryOf(one), ...one.messages.map(message => `  ${message}`)]),
   )
   if (verdicts.some(isRefusal)) terminal.exit(1)
 }
 
-/** A registry takes any name for a subject, so a misspelled one would go unnoticed. */
-export async function warnIfEmpty({ registry, terminal }: RegistryRun, subject: string): Promise<void> {
-  if ((await registry.versionsOf(subject)).length === 0)
-    terminal.note(`the subject ${subject} has no versions: is its name correct?`)
+/**
+ * Throws if the registry knows nothing of a subject. It takes any name, so a misspelled one would be
+ * compatible with every schema, and would accept every setting.
+ */
+export async function requireSubject({ registry, options }: RegistryRun<NewOption>, subject: string) {
+  if (options.new) return
+  const places = [
+    urlPath`/subjects/${subject}/versions?deleted=true`,
+    urlPath`/config/${subject}`,
+    urlPath`/mode/${subject}`,
+  ]
+  for (const place of places) if (await registry.find(v.unknown(), 'GET', place)) return
+  const close = didYouMean(subject, await registry.subjects())
+  throw new InputError(`there is no subject ${subject}${close || '.'} If it is a new one, add --new`)
 }
 
 /** Returns the text of a file, or of standard input for `-`. */

@@ -54,8 +54,15 @@ type Export = v.InferOutput<typeof Export>
 const REQUESTS_AT_ONCE = 8
 const DEFAULT_CONFIG = '{"compatibilityLevel":"BACKWARD"}'
 
-export async function exportSchemas({ registry, terminal, options }: RegistryRun): Promise<void> {
+export async function exportSchemas(run: RegistryRun<{ partial?: boolean }>): Promise<void> {
+  const { registry, terminal, options } = run
   const all = await registry.listWithDeleted({ aliases: 'true' })
+  const hidesSubjects = await registry.hidesSubjects()
+  if (hidesSubjects && !options.partial)
+    throw new InputError(
+      'nothing was exported, because ACLs hide some subjects from this user: grant it DESCRIBE on all ' +
+        'topics, or add --partial to export the others',
+    )
   const contexts = await registry.read(v.array(v.string()), 'GET', '/contexts')
   const subjects = all.flatMap(({ subject, aliases }) => [subject, ...(aliases ?? [])])
   const scopes = [GLOBAL_SCOPE, '', ...contexts.map(context => joinSubject(context, '')), ...subjects]
@@ -79,9 +86,9 @@ export async function exportSchemas({ registry, terminal, options }: RegistryRun
   await printResult({ terminal, options }, { format: FORMAT, versions, settings }, () => [
     `{"format":"${FORMAT}","versions":[${lines(versions)}\n],"settings":[${lines(settings)}\n]}`,
   ])
-  if (registry.hasLogin)
+  if (hidesSubjects === undefined && registry.hasLogin)
     terminal.note(
-      `versions in the export: ${all.length}; subjects that this user is not authorized to see are omitted`,
+      `versions in the export: ${all.length}; this registry does not tell whether it hides others from this user`,
     )
 }
 

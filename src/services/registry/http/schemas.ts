@@ -54,6 +54,17 @@ export const schemaRoutes: Routes<RegistryRoute> = {
     ),
   ),
 
+  // Confluent's registry lacks this route. An export must know whether the lists have omitted anything.
+  'GET /schemas/visibility': route('filtered', (call, { store }) =>
+    store.read(async ({ state }) => {
+      const isHidden = (name: string | undefined) => !!name && !isContext(name) && !call.rights.maySee(name)
+      const hidden =
+        (await call.find(subjectsWith(state, ':*:', undefined), isHidden)) ??
+        (await call.find([...state.configs.keys()], isHidden))
+      return { hidesSubjects: hidden !== undefined }
+    }),
+  ),
+
   'GET /schemas/types': route('filtered', () => SCHEMA_TYPES),
   'GET /schemas': route('filtered', (call, { store }) => store.read(({ state }) => listSchemas(call, state))),
 }
