@@ -19,6 +19,7 @@ import {
 } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
+  hidesTopics,
   listNodes,
   nodesSeenBy,
   problemsOn,
@@ -36,6 +37,7 @@ import { locateBrokers } from './balance/brokers.ts'
 import { type FailureTolerance, failureToleranceOf } from './failure-tolerance.ts'
 import { partitionName } from './output/table.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
+import { HIDDEN_TOPICS } from './topic-names.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
 export interface ClusterHealthReport {
@@ -119,6 +121,9 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealthRepo
   const controller = quorum?.leader ?? client.view.controllerId
   const { fullDisks, nodeWarnings, twins } = await readProblems(client, nodes)
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks, twins].flat()
+  // A hidden partition may have no leader.
+  const isPartial = await hidesTopics(client).catch(orElse(false))
+  if (isPartial) nodeWarnings.push(`the check is incomplete, because ${HIDDEN_TOPICS}`)
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   const isWorking = (id: number) => isReached(id) && !fullDisks.some(({ broker }) => broker === id)
@@ -126,7 +131,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealthRepo
   const moving = quorum && short.length > 0 ? await listReassignments(client).catch(orElse([])) : []
   const survives = failureToleranceOf({ voters, topics, moving, isWorking, minInSyncOf, needsMajority })
   return {
-    healthy: controller >= 0 && problems.length === 0,
+    healthy: controller >= 0 && problems.length === 0 && !isPartial,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
     survives: quorum || controller < 0 ? survives : null,

@@ -1,6 +1,7 @@
 /** Finds the topics and partitions named on a command line, by name or by regular expression. */
 import type { Command } from 'commander'
 import { didYouMean } from '../base/did-you-mean.ts'
+import { hidesTopics } from '../client/cluster-nodes.ts'
 import { type KnownPartition, type KnownTopic, partitionsOf } from '../client/cluster-view.ts'
 import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
@@ -11,6 +12,14 @@ import { parseList } from './numbers.ts'
 export async function listTopics(client: KafkaClient, { internal = false } = {}): Promise<KnownTopic[]> {
   const topics = await client.refresh(null)
   return topics.filter(({ isInternal }) => internal || !isInternal).sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+export const HIDDEN_TOPICS = 'ACLs hide some topics from this user: grant it DESCRIBE on all topics'
+
+/** Throws if a command that is meant for all topics would miss some, and still report success. */
+export async function requireNoHiddenTopics(client: KafkaClient): Promise<void> {
+  if (await hidesTopics(client))
+    throw new InputError(`this command needs to see every topic, but ${HIDDEN_TOPICS}`)
 }
 
 /**
@@ -62,7 +71,7 @@ export function withPartitionsOption(command: Command): Command {
 /**
  * Returns the partitions of the named topics, or those of them that `--partitions` lists. Without names,
  * returns the partitions of all topics, also of the internal ones. Throws if a topic or a partition is
- * missing.
+ * missing, or hidden.
  */
 export async function requirePartitions(
   client: KafkaClient,
@@ -71,6 +80,7 @@ export async function requirePartitions(
 ): Promise<(KnownPartition & { readonly topic: string })[]> {
   if (names.length === 0) {
     if (partitions !== undefined) throw new UsageError('--partitions requires a topic name')
+    await requireNoHiddenTopics(client)
     return partitionsOf(await listTopics(client, { internal: true }))
   }
   const numbers = partitions === undefined ? undefined : parseList(partitions, '--partitions')

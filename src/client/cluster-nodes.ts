@@ -89,6 +89,17 @@ export async function problemsOn(client: KafkaClient, nodeId: number): Promise<N
   return [...nodes]
 }
 
+/**
+ * Returns whether ACLs hide some topics from this client. Only Loggerhead tells, and only to a user who may
+ * describe the cluster.
+ */
+export function hidesTopics(client: KafkaClient): Promise<boolean> {
+  return client.retry(async () => {
+    const connection = await client.toAny()
+    return connection.supports(DescribeHealth) && (await connection.request(DescribeHealth, {})).hidesTopics
+  })
+}
+
 /** Lets the cluster forget a broker. Returns the error, if any. */
 export async function unregisterNode(client: KafkaClient, brokerId: number): Promise<KafkaError | undefined> {
   const controller = await client.toController()

@@ -6,10 +6,8 @@
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { AdoptPartitions } from '../../protocol/messages/adopt-partitions.ts'
-import { AclOperation } from '../../security/acl.ts'
-import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isGrantedOnTopic } from '../requests/access.ts'
+import { hasHiddenTopics } from '../requests/hidden-topics.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 const CONCURRENT_ADOPTIONS = 16
@@ -18,7 +16,10 @@ export const adoptPartitions = handler(AdoptPartitions, {
   versions: [0, 0],
   notes: '`loggerhead remote adopt`',
   async handle({ topics, isForced, discards, validateOnly }, context) {
-    if (validateOnly) return { errorCode: await checkVisibility(context), topics: [] }
+    if (validateOnly) {
+      const isRefused = await hasHiddenTopics(context)
+      return { errorCode: isRefused ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.NONE, topics: [] }
+    }
     const { broker } = context
     const results = topics.map(({ topic, partitions }) => ({
       topic,
@@ -40,13 +41,3 @@ export const adoptPartitions = handler(AdoptPartitions, {
     return { topics: results }
   },
 })
-
-async function checkVisibility(context: HandlerContext): Promise<number> {
-  const { cluster, internalTopics, foregroundWork } = context.broker
-  for (const { name } of [...cluster.metadata.topics]) {
-    if (!internalTopics.find(name) && !isGrantedOnTopic(context, AclOperation.DESCRIBE, name))
-      return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    await foregroundWork.pause()
-  }
-  return ErrorCode.NONE
-}

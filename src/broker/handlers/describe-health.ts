@@ -3,19 +3,22 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { DescribeHealth } from '../../protocol/messages/describe-health.ts'
 import { handler } from '../dispatch/handler.ts'
+import { hasHiddenTopics } from '../requests/hidden-topics.ts'
 
 export const describeHealth = handler(DescribeHealth, {
   versions: [0, 0],
   kind: 'query',
   notes: '`loggerhead cluster health`',
-  async handle(_, { broker }) {
+  async handle(_, context) {
+    const { broker } = context
     const { cluster, directories, space } = broker
     const full = directories.flatMap(({ root, isOffline }) =>
       !isOffline && space.find(root)?.isRefusing ? root : [],
     )
     const twins = cluster.quorum?.twins.all ?? []
     const controllers = await Promise.all(controllersFor(cluster).map(broker.problemsOf))
-    return { nodes: [{ nodeId: cluster.nodeId, warnings: broker.health(), full, twins }, ...controllers] }
+    const own = { nodeId: cluster.nodeId, warnings: broker.health(), full, twins }
+    return { nodes: [own, ...controllers], hidesTopics: await hasHiddenTopics(context) }
   },
 })
 

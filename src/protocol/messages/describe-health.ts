@@ -1,5 +1,5 @@
 /** DescribeHealth: returns what is wrong with a broker, and with the controllers for which it reports. */
-import { api, arrayOf, int16, int32, OWN_API_KEYS, string } from '../schema.ts'
+import { api, arrayOf, bool, int16, int32, OWN_API_KEYS, string } from '../schema.ts'
 
 /** What is wrong with a node: its health checks with a reason, its full log directories, and its twins. */
 export interface NodeProblems {
@@ -22,5 +22,7 @@ export const DescribeHealth = api(OWN_API_KEYS + 2, 'DescribeHealth', {
       full: arrayOf(string),
       twins: arrayOf({ nodeId: int32, clusterUuid: string.nullable() }),
     }),
+    /** Whether there are topics that the client may not describe. */
+    hidesTopics: bool.default(false).tagged(0),
   },
 })

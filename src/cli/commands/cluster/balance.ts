@@ -29,7 +29,7 @@ import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, partitionsText, tableLines } from '../../output/table.ts'
 import { collectRepeated } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
-import { requireTopics } from '../../topic-names.ts'
+import { requireNoHiddenTopics, requireTopics } from '../../topic-names.ts'
 
 export interface BalancePlanOptions extends ClusterFlags {
   dry?: boolean
@@ -74,6 +74,7 @@ export async function balance(run: ClusterRun<BalanceOptions>): Promise<void> {
   const { client, terminal, options } = run
   const factor = options.replicas === undefined ? undefined : parseCount(options.replicas, '--replicas')
   const without = options.without === undefined ? [] : parseList(options.without, '--without')
+  if (options.topic.length === 0) await requireNoHiddenTopics(client)
   const topics =
     options.topic.length > 0 ? await requireTopics(client, options.topic) : await findTopics(client)
   const partitions = await readPlacements(client, topics)

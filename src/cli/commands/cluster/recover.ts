@@ -26,6 +26,7 @@ import { asRootOption } from '../../leave-root.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
+import { requireNoHiddenTopics } from '../../topic-names.ts'
 
 interface RecoverOptions extends ClusterFlags {
   data?: string
@@ -154,6 +155,7 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
         'of them. If they are permanently lost, or all are already running, stop the remaining brokers and ' +
         'run loggerhead cluster recover --data DIR on the data directory of one of them',
     )
+  await requireNoHiddenTopics(client)
   const nodes = await probeNodes(client, topics)
   const reached = new Set(nodes.flatMap(({ nodeId, isReached }) => (isReached ? [nodeId] : [])))
   const isReached = (id: number) => reached.has(id)

@@ -27,6 +27,7 @@ import { printOutcomes } from '../../output/outcomes.ts'
 import { ProgressLine } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
+import { requireNoHiddenTopics } from '../../topic-names.ts'
 import { type BalancePlanOptions, findTooLarge, findTopics, followPlan, warnBlocked } from './balance.ts'
 
 interface DrainOptions extends BalancePlanOptions {
@@ -238,6 +239,7 @@ async function cancel(run: ClusterRun<DrainOptions>, ids: number[]) {
 
 /** Returns all partitions, and the brokers that can take those of some others. Throws if there are none. */
 async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drain' | 'remove') {
+  await requireNoHiddenTopics(client)
   const topics = await findTopics(client)
   const partitions = await readPlacements(client, topics)
   const nodes = await probeNodes(client, topics)
@@ -265,6 +267,7 @@ async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drai
 async function unregister(run: ClusterRun<{ yes?: boolean }>, text: string): Promise<void> {
   const { client } = run
   const id = parseNonNegative(text, 'broker')
+  await requireNoHiddenTopics(client)
   const held = partitionsOf(await findTopics(client)).filter(({ replicas }) => replicas.includes(id))
   if (held.length > 0)
     throw new InputError(
