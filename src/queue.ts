@@ -3,7 +3,7 @@
  * (KIP-932), loads no broker code, and works with Apache Kafka too.
  */
 import { isObject, rejectArgument, requireOptions } from './base/arguments.ts'
-import { errorMessageOf, isError } from './base/built-ins.ts'
+import { errorMessageOf } from './base/built-ins.ts'
 import { NodeClock } from './base/node/node-clock.ts'
 import { NodeNetwork } from './base/node/node-network.ts'
 import { NodeRandom } from './base/node/node-random.ts'
@@ -109,6 +109,6 @@ function connect(options: ConnectOptions) {
 /** Prints an error, with the stack of what a handler has thrown. */
 function print(error: unknown): void {
   const thrown = error instanceof JobError && error.code === 'failed' ? error.cause : undefined
-  const frames = isError(thrown) ? (thrown.stack?.match(/\n\s+at .*/g) ?? []) : []
+  const frames = Error.isError(thrown) ? (thrown.stack?.match(/\n\s+at .*/g) ?? []) : []
   process.stderr.write(`loggerhead/queue: ${errorMessageOf(error)}${frames.join('')}\n`)
 }

@@ -2,7 +2,6 @@
  * Reads a declaration, together with the schemas and passwords that it refers to. Checks everything that does
  * not depend on a cluster, and reports all problems at once.
  */
-import { ensureEntry } from '../base/collections/maps.ts'
 import { type Disk, isSystemError, readWhole } from '../base/disk.ts'
 import { unreadableText } from '../base/file-permission.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
@@ -123,7 +122,7 @@ class DeclarationLoader {
     const problem = name.startsWith('__') ? 'names that start with __ are reserved' : validateTopicName(name)
     if (problem) this.#report(path, `topic ${name}: ${problem}`)
     // Brokers validate each new topic only against those that exist.
-    const twin = ensureEntry(this.#topicNames, name.replaceAll('.', '_'), () => name)
+    const twin = this.#topicNames.getOrInsertComputed(name.replaceAll('.', '_'), () => name)
     if (twin !== name)
       this.#report(path, `topic ${name} collides with ${twin}: Kafka treats . and _ as the same`)
     const countOf = (key: 'partitions' | 'replicas') =>

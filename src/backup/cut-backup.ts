@@ -9,7 +9,6 @@
  * The journal is not needed: the broker writes all records of the cut to their segments before it answers.
  */
 
-import { ensureEntry } from '../base/collections/maps.ts'
 import { readCheckpoint, writeCheckpoint } from '../storage/directory/checkpoint.ts'
 import { type FolderIdentity, META_FILE } from '../storage/directory/folder-identity.ts'
 import { identityKey } from '../storage/journal/journal-entry.ts'
@@ -86,7 +85,7 @@ async function copyLogs(
   let isComplete = true
   // New partitions come first. Those of short-lived topics are then copied before they are deleted.
   for (const [to, { from, log }] of [...wanted].sort(([a], [b]) => +copies.has(a) - +copies.has(b))) {
-    const copy = ensureEntry(copies, to, () => ({
+    const copy = copies.getOrInsertComputed(to, () => ({
       key: keyOf(log),
       backup: new PartitionBackup(work, from, to),
       endOffset: -1,

@@ -4,7 +4,7 @@ export const PAGE_BYTES = 4 << 10
 
 const allocate: (bytes: number, alignment: number) => Buffer = Buffer.allocUnsafeSlow
 
-/** Older versions of Node, Bun and Deno have no parameter for the alignment. */
+/** Bun and Deno have no parameter for the alignment. */
 export const CAN_ALIGN_BUFFERS = allocate.length >= 2
 
 /** Returns uninitialized memory. It is aligned if `CAN_ALIGN_BUFFERS` is true. */

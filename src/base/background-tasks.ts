@@ -10,7 +10,6 @@
 
 import { InvariantError } from './assert.ts'
 import { type BackoffRange, backoffMs } from './backoff.ts'
-import { isError } from './built-ins.ts'
 import type { Clock, Timer } from './clock.ts'
 import { onAbort } from './connection-fault.ts'
 import { type Logger, logBug } from './logger.ts'
@@ -112,7 +111,7 @@ export class BackgroundTasks {
       }
       if (task.isStopped) return
       countFailure()
-      if (isError(error) && BUGS.has(error.name)) logBug(this.#logger, `the task ${name}`, error)
+      if (Error.isError(error) && BUGS.has(error.name)) logBug(this.#logger, `the task ${name}`, error)
       else if (!onFailure) this.#logFailure(name, error, failures + 1)
       onFailure?.(error, failures + 1)
     }

@@ -7,7 +7,6 @@
  * - After a fault in its events, the owner of a connection gets no more data, but still gets `close`.
  */
 import { InvariantError } from './assert.ts'
-import { isError } from './built-ins.ts'
 import type { Clock, Timer } from './clock.ts'
 import { FifoQueue } from './fifo-queue.ts'
 import type { Logger } from './logger.ts'
@@ -33,7 +32,7 @@ export function logDefect(logger: Pick<Logger, 'limited'>, error: unknown, actio
 }
 
 function stackOf(error: unknown): string {
-  return (isError(error) && error.stack) || String(error)
+  return (Error.isError(error) && error.stack) || String(error)
 }
 
 /** Logs what a listener reports: a `ConnectionFault`, or why it could not accept a connection. */

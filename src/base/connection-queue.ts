@@ -9,7 +9,6 @@
  *   nobody sees its client give up. In the order of arrival, a burst would spend the limit on such clients.
  */
 import type { Clock, Timer } from './clock.ts'
-import { ensureEntry } from './collections/maps.ts'
 
 /** A connection that waits. Its functions must not throw. */
 export interface QueuedConnection {
@@ -58,7 +57,7 @@ export class ConnectionQueue {
       this.#drop(most, entries[0]!)
     }
     const entry = { connection, endMs: this.#clock.mono() + WAIT_MS }
-    ensureEntry(this.#bySource, source, () => []).push(entry)
+    this.#bySource.getOrInsertComputed(source, () => []).push(entry)
     this.#size++
     this.#schedule()
     return () => this.#remove(source, entry)

@@ -10,7 +10,6 @@
  *   unwritten pages as clean after a failed fsync, so a second fsync would succeed although the bytes are
  *   lost.
  */
-import { isError } from './built-ins.ts'
 import type { Clock } from './clock.ts'
 
 export interface File {
@@ -242,7 +241,7 @@ export function ignoreDamage(error: unknown): undefined {
  * that `MemoryDisk` simulates count as well.
  */
 export function hasCode(error: unknown, code: string): boolean {
-  return isError(error) && (error as NodeJS.ErrnoException).code === code
+  return Error.isError(error) && (error as NodeJS.ErrnoException).code === code
 }
 
 /**
@@ -250,7 +249,7 @@ export function hasCode(error: unknown, code: string): boolean {
  * ERR_OUT_OF_RANGE, but say nothing about the disk.
  */
 export function isSystemError(error: unknown): error is NodeJS.ErrnoException & { code: string } {
-  if (!isError(error)) return false
+  if (!Error.isError(error)) return false
   const { code, syscall } = error as NodeJS.ErrnoException
   return typeof code === 'string' && (syscall !== undefined || /^E[A-Z]+$/.test(code))
 }

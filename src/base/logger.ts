@@ -5,7 +5,6 @@
  * recognize the event. Secrets are never logged, and values from clients are always in quotes. `json-logger`
  * implements the interface.
  */
-import { isError } from './built-ins.ts'
 
 /** The minimum level of messages to log. `silent` disables logging. */
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent'
@@ -52,6 +51,6 @@ export const silentLogger: Logger = {
 
 /** Logs an error that no code has expected, with its stack. `culprit` is the subject of the sentence. */
 export function logBug(logger: Logger, culprit: string, error: unknown): void {
-  const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }
+  const fields = { event: 'unknown-error', stack: Error.isError(error) ? error.stack : String(error) }
   logger.limited(culprit, fields, `${culprit} failed because of a bug: ${String(error)}`, 'error')
 }

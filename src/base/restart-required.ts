@@ -1,5 +1,4 @@
 /** Defines the error of code that cannot be loaded, because an upgrade has replaced or removed its files. */
-import { isError } from './built-ins.ts'
 
 /** Its message has no path, so clients may see it. */
 export class RestartRequiredError extends Error {
@@ -8,5 +7,5 @@ export class RestartRequiredError extends Error {
 
 /** Use this in place of `instanceof`: the error comes from the build's loader, or from another thread. */
 export function isRestartRequired(error: unknown): error is RestartRequiredError {
-  return isError(error) && error.name === 'RestartRequiredError'
+  return Error.isError(error) && error.name === 'RestartRequiredError'
 }

@@ -699,7 +699,8 @@ function descriptorsOf(
 
 /**
  * Returns a function that calls all of `stops` in reverse order. Only its first call has this effect. Later
- * calls return the same promise.
+ * calls return the same promise. Unlike an `AsyncDisposableStack`, it ends at a step that fails, because no
+ * clean checkpoint may follow a failure.
  */
 function onceInReverse(stops: readonly Stop[]): () => Promise<void> {
   let closing: Promise<void> | undefined

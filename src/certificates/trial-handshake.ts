@@ -18,19 +18,17 @@ export async function validateHandshake(
   const accepted = Promise.withResolvers<string | undefined>()
   const server: TlsServer = { ...rules, context, failed: (_, reason) => accepted.resolve(reason) }
   const accept = () => ({ ...IGNORE, secured: () => accepted.resolve(undefined) })
-  const stops: (() => unknown)[] = []
+  await using stops = new AsyncDisposableStack()
   try {
     const listener = await network.listen({ host: '127.0.0.1', port: 0 }, accept, undefined, server)
-    stops.push(() => listener.close())
+    stops.defer(() => listener.close())
     // The address of the trial is not the broker's host, so the caller checks the name.
     const client = { context, checksName: false }
     const connection = await network.connect(listener.address, () => IGNORE, undefined, client)
-    stops.unshift(() => connection.destroy())
+    stops.defer(() => connection.destroy())
     // In TLS 1.3, the client is done before the server has seen its certificate.
     return await accepted.promise
   } catch (error) {
     return (error as Error).message
-  } finally {
-    for (const stop of stops) await stop()
   }
 }

@@ -5,7 +5,6 @@
 
 import { dirname } from 'node:path'
 import { ExpiredRecordsError } from '../backup/expired-records.ts'
-import { isError } from '../base/built-ins.ts'
 import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/disk.ts'
 import { findPermissionAdvice } from '../base/file-permission.ts'
 import { LocalPathError } from '../base/local-path.ts'
@@ -55,9 +54,9 @@ export function cliFailureOf(error: unknown): CliFailure {
   if (error instanceof DecodeError) return failed(`cannot read a response from the broker: ${error.message}`)
   if (error instanceof LogRefusedError) return failed(error.message)
   if (error instanceof CorruptionError) return failed(`${error.message}: see loggerhead check`)
-  const known = isError(error) ? systemAdvice(error as NodeJS.ErrnoException) : undefined
+  const known = Error.isError(error) ? systemAdvice(error as NodeJS.ErrnoException) : undefined
   if (known) return failed(known)
-  return failed(isError(error) ? (error.stack ?? error.message) : String(error))
+  return failed(Error.isError(error) ? (error.stack ?? error.message) : String(error))
 }
 
 export const UNKNOWN_AUTHORITY_ADVICE =

@@ -8,9 +8,8 @@
  * offset of the log. An offset beyond the log end is an error.
  */
 
-import { isError } from '../base/built-ins.ts'
 import { waitAtMost } from '../base/clock.ts'
-import { addToList, ensureEntry } from '../base/collections/maps.ts'
+import { addToList } from '../base/collections/maps.ts'
 import type { DecompressionBudget } from '../protocol/decompressor.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
@@ -207,7 +206,7 @@ export class PartitionFetcher {
       this.#busy.set(source, pending)
       this.#fetch(source, asked, pending).then(answer => {
         if (this.#busy.get(source) !== pending || this.#isStopped) return
-        const bytes = isError(answer) ? 0 : recordBytesOf(answer)
+        const bytes = Error.isError(answer) ? 0 : recordBytesOf(answer)
         pending.connection = undefined
         this.#arrivals.push({ source, bytes, asked, answer })
         this.#responseBytes += bytes
@@ -260,7 +259,7 @@ export class PartitionFetcher {
 
   async *#take({ source, asked, answer }: Arrival): AsyncGenerator<ReadBatch, void> {
     if (!isSilence(answer)) this.#silences.delete(source)
-    const failure = isError(answer) ? answer : errorOf(answer.errorCode)
+    const failure = Error.isError(answer) ? answer : errorOf(answer.errorCode)
     if (failure) return this.#recover(failure, source, asked)
     let isWell = true
     for (const { topic, topicId, partitions } of (answer as FetchResponse).responses) {
@@ -383,7 +382,7 @@ export class PartitionFetcher {
 
   #pausesAfter(error: Error, source: number): Backoff {
     if (isSilence(error))
-      return ensureEntry(this.#silences, source, () => this.#client.pauses(error.waitedMs))
+      return this.#silences.getOrInsertComputed(source, () => this.#client.pauses(error.waitedMs))
     this.#pauses ??= this.#client.pauses()
     return this.#pauses
   }

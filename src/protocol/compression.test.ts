@@ -18,7 +18,6 @@ import { type ErrorName, KafkaError } from './errors.ts'
 
 const codecs = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
 const MIB = 1024 * 1024
-const isNode22 = process.version.startsWith('v22.')
 const text = Buffer.from(
   Array.from(
     { length: 3000 },
@@ -168,7 +167,7 @@ test.each([
   expect(decompress(Compression[name], testdata(file)).equals(text)).toBe(true)
 })
 
-test.skipIf(isNode22)('reads zstd from other programs: two-frames.zst', () => {
+test('reads zstd from other programs: two-frames.zst', () => {
   expect(decompress(Compression.zstd, testdata('two-frames.zst')).equals(text)).toBe(true)
 })
 
@@ -298,12 +297,11 @@ test('codec numbers have names, and unknown numbers are refused', () => {
 
 /**
  * Returns whether a truncated input is decompressed without an error, although the output is incomplete.
- * `length` is the number of bytes that remain of the input. There are two such cases. The first 16 bytes of a
- * Snappy frame are its header, which is a valid frame without blocks. For a truncated zstd frame, Node 22
- * returns the part that it could decompress.
+ * `length` is the number of bytes that remain of the input. The first 16 bytes of a Snappy frame are its
+ * header, which is a valid frame without blocks.
  */
 function returnsLess(name: CompressionName, length: number): boolean {
-  return (name === 'snappy' && length === 16) || (name === 'zstd' && isNode22)
+  return name === 'snappy' && length === 16
 }
 
 /**

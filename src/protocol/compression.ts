@@ -170,8 +170,8 @@ const CODECS: readonly Codec[] = [
     requirePortable: requirePortableLz4,
   },
   {
-    // If the data is truncated, Node 22 returns the part that it could decompress. If the data consists of
-    // several frames, Node 22 returns only the first. `requirePortable` refuses both.
+    // If the data is truncated, Deno returns the part that it could decompress. If the data consists of
+    // several frames, it returns only the first. `requirePortable` refuses both.
     name: 'zstd',
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
     compressAsync: (bytes, level) =>
@@ -193,7 +193,7 @@ const CODECS: readonly Codec[] = [
     },
     requirePortable(bytes, output) {
       if (requireWholeZstdFrames(bytes, output) > 1 && !readsAllZstdFrames())
-        throw new KafkaError('INVALID_RECORD', 'zstd: this version of Node can validate only one frame')
+        throw new KafkaError('INVALID_RECORD', 'zstd: this runtime can validate only one frame')
     },
   },
 ]

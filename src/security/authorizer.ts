@@ -5,7 +5,7 @@
  * until the rules change, because a producer needs one for each partition of each request.
  */
 
-import { adjustCount, ensureEntry } from '../base/collections/maps.ts'
+import { adjustCount } from '../base/collections/maps.ts'
 import type { Logger } from '../base/logger.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { truncateMessage } from '../protocol/errors.ts'
@@ -102,9 +102,12 @@ export class Authorizer {
     const operations = this.#decide(user, place, resourceType, rules => rules.find(resourceName))
     if (resourceName.length <= NAME_LENGTH_MAX) {
       this.#remember()
-      const byPlace = ensureEntry(this.#decisions, user, () => new Map<string, Map<number, Decisions>>())
-      const byType = ensureEntry(byPlace, place, () => new Map<number, Decisions>())
-      ensureEntry(byType, resourceType, () => new Map<string, number>()).set(resourceName, operations)
+      const byPlace = this.#decisions.getOrInsertComputed(
+        user,
+        () => new Map<string, Map<number, Decisions>>(),
+      )
+      const byType = byPlace.getOrInsertComputed(place, () => new Map<number, Decisions>())
+      byType.getOrInsertComputed(resourceType, () => new Map<string, number>()).set(resourceName, operations)
     }
     return operations
   }

@@ -8,7 +8,6 @@
  * The library for tokens is loaded when the first mechanism is created, because most brokers do not need it.
  */
 import type * as Jose from 'jose'
-import { isError } from '../base/built-ins.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Login } from './sasl/mechanism.ts'
 import { type CheckToken, TokenError } from './sasl/oauth-bearer.ts'
@@ -84,6 +83,6 @@ function loginOf(claims: Jose.JWTPayload, { nameClaim, scopeClaim, clockSkewSeco
 
 /** Turns the library's error into ours. Its texts name claims, but no values. */
 function refuse(error: unknown): never {
-  if (error instanceof TokenError || !isError(error)) throw error
+  if (error instanceof TokenError || !Error.isError(error)) throw error
   throw new TokenError(error.message)
 }

@@ -12,7 +12,7 @@
  * Whatever clients send, the memory is limited, and they cannot make the broker forget their failures: names
  * and networks share a fixed number of counts. Which ones share a count depends on a secret.
  */
-import { ensureEntry, setNewest } from '../base/collections/maps.ts'
+import { setNewest } from '../base/collections/maps.ts'
 import { onAbort } from '../base/connection-fault.ts'
 import { canonicalIp, networkOf } from '../base/ip-address.ts'
 import type { Random } from '../base/random.ts'
@@ -181,7 +181,7 @@ class Counts {
 
   of(name: string): Attempts {
     const place = hmac('sha256', this.#secret, name).readUInt32BE() % COUNTS
-    return ensureEntry(this.#all, place, newAttempts)
+    return this.#all.getOrInsertComputed(place, newAttempts)
   }
 }
 

@@ -4,7 +4,6 @@
  *
  * A client logs in with SCRAM. The id of the token is its user name, and the secret in base64 its password.
  */
-import { ensureEntry } from '../base/collections/maps.ts'
 import { credentialFrom, hashNameOf, SCRAM_ITERATIONS, type ScramCredential } from './credentials.ts'
 import type { DelegationToken, DelegationTokens } from './delegation-tokens.ts'
 import { hashPassword, hmac, isSameSecret } from './hashes.ts'
@@ -25,7 +24,7 @@ export class TokenSecrets {
   /** Returns the token that has this secret, with its id. */
   find(tokens: DelegationTokens, secret: Uint8Array): [tokenId: string, token: DelegationToken] | undefined {
     for (const [tokenId, token] of tokens.all) {
-      const known = ensureEntry(this.#known, token, () => this.secretOf(tokenId))
+      const known = this.#known.getOrInsertComputed(token, () => this.secretOf(tokenId))
       if (isSameSecret(known, secret)) return [tokenId, token]
     }
     return undefined

@@ -6,7 +6,6 @@
  */
 
 import { assert } from '../base/assert.ts'
-import { isError } from '../base/built-ins.ts'
 import type { HealthCheck } from '../base/health-check.ts'
 import { HttpError, type HttpRequest, type HttpResponse } from '../base/http/http.ts'
 import { responseTo } from '../base/http/http-exchange.ts'
@@ -312,5 +311,5 @@ export class HostedService {
 
 /** Recognizes the Kafka client's error without its class, because a start must not load `src/client`. */
 function isConnectionError(error: unknown): error is ConnectionError {
-  return isError(error) && error.name === 'ConnectionError' && 'address' in error
+  return Error.isError(error) && error.name === 'ConnectionError' && 'address' in error
 }

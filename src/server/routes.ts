@@ -7,7 +7,6 @@
  *
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
-import { ensureEntry } from '../base/collections/maps.ts'
 import { withoutReasons } from '../base/health-check.ts'
 import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
 import { NO_BODY } from '../base/http/http-exchange.ts'
@@ -89,7 +88,7 @@ export class HealthRoutes {
     await authorizeMetrics(request, this.#broker.context)
     const rendering = this.#broker.metrics()
     const text = await rendering
-    const body = ensureEntry(this.#encodedMetrics, rendering, () => Buffer.from(text))
+    const body = this.#encodedMetrics.getOrInsertComputed(rendering, () => Buffer.from(text))
     return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
   }
 

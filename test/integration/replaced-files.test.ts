@@ -120,9 +120,8 @@ describe.skipIf(process.platform === 'win32')('a running broker', () => {
     expect(await cli('consume orders --group readers --offset start --exit')).toMatchObject({ code: 0 })
     expect(await putKey()).toMatchObject({ code: 0, lines: ['OK'] })
     expect(await (await registerSchema()).json()).toMatchObject({ id: 1 })
-    // Without its thread, the registry would work on the event loop. Node 22 does not name its threads.
-    if (process.platform === 'linux' && !process.env.COMPAT_NODE)
-      expect(threadsOf(broker.pid)).toContain('loggerhead-sche')
+    // Without its thread, the registry would work on the event loop.
+    if (process.platform === 'linux') expect(threadsOf(broker.pid)).toContain('loggerhead-sche')
     const [script] = /assets\/main-[\w-]+\.js/.exec(await text('/'))!
     for (const path of [`/${script}`, '/api/v1/cluster']) expect((await get(path)).status, path).toBe(200)
     await until('the warning', () => log().includes('"event":"restart-required"'))

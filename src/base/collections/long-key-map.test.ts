@@ -11,6 +11,7 @@ test('behaves like a Map, with short and long keys in their order of insertion',
     expect([map.has(key), map.get(key)]).toEqual([model.has(key), model.get(key)])
     if (step === 100) for (const each of [map, model]) each.clear()
     else if (random.below(3) === 0) expect(map.delete(key)).toBe(model.delete(key))
+    else if (step % 2 === 0) expect(map.getOrInsert(key, step)).toBe(model.getOrInsert(key, step))
     else for (const each of [map, model]) each.set(key, step)
     expect([map.size, [...map], [...map.keys()]]).toEqual([model.size, [...model], [...model.keys()]])
   }

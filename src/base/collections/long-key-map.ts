@@ -43,6 +43,16 @@ export class LongKeyMap<Value, Key extends string | null = string> extends Map<K
     return super.set(this.#longKeys.get(digest) as never, value)
   }
 
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value)
+  }
+
+  override getOrInsertComputed(key: Key, create: (key: Key) => Value): Value {
+    if (!isLong(key)) return super.getOrInsertComputed(key, create)
+    if (!this.has(key)) this.set(key, create(key))
+    return this.get(key)!
+  }
+
   override delete(key: Key): boolean {
     const isDeleted = super.delete(this.#stored(key))
     if (isDeleted && isLong(key)) this.#longKeys!.delete(digestOf(key))

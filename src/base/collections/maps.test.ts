@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest'
-import { addToSet, adjustCount, deleteNested, ensureEntry } from './maps.ts'
-
-test('a value is created only once, even if it is falsy', () => {
-  const map = new Map<string, number>()
-  expect([ensureEntry(map, 'a', () => 0), ensureEntry(map, 'a', () => 1)]).toEqual([0, 0])
-})
+import { addToSet, adjustCount, deleteNested } from './maps.ts'
 
 test('a key is deleted together with its last item', () => {
   const sets = new Map<string, Set<number>>()

@@ -1,23 +1,9 @@
-/** Operations on plain maps whose values are created on first use, or are lists, sets or counts. */
+/** Operations on plain maps whose values are lists, sets or counts. */
 
 /** A Map or a WeakMap. */
 interface AnyMap<Key, Value> {
   get(key: Key): Value | undefined
   set(key: Key, value: Value): unknown
-}
-
-/** Returns the value of a key. If there is none, creates and stores it first. */
-export function ensureEntry<Key, Value>(
-  map: AnyMap<Key, Value>,
-  key: Key,
-  create: () => NoInfer<Value>,
-): Value {
-  let value = map.get(key)
-  if (value === undefined) {
-    value = create()
-    map.set(key, value)
-  }
-  return value
 }
 
 export function addToList<Key, Item>(lists: AnyMap<Key, Item[]>, key: Key, item: NoInfer<Item>): void {

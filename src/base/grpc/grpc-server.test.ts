@@ -436,9 +436,7 @@ describe('a client that breaks a rule of HTTP/2', () => {
     send(PREFACE, ...frames)
     const received = await receive(2 * STALL_CHECK_MS)
     expect(isClosed() || typesOf(received).includes(RST_STREAM)).toBe(true)
-    // Older versions of Node often send another error code, or none.
-    if (Number.parseInt(process.versions.node, 10) >= 26)
-      expect([isClosed(), await errorsAfter(frames)]).toEqual([true, [[GOAWAY, code]]])
+    expect([isClosed(), await errorsAfter(frames)]).toEqual([true, [[GOAWAY, code]]])
   })
 
   test.each<[string, number, Buffer[]]>([

@@ -12,7 +12,6 @@
  *   certificates of clients cannot listen. `MemoryConnection.session` tells what a server has shown.
  */
 import type { Clock } from '../clock.ts'
-import { ensureEntry } from '../collections/maps.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
 import { type TlsClient, TlsError, type TlsServer } from '../tls.ts'
 import type { Bottleneck } from './bottleneck.ts'
@@ -97,12 +96,15 @@ export class MemoryNetwork {
       find: other => this.#hostOf(other),
       lineTo: to => new MemoryPipe(this.#routeOf(name, to)),
     }
-    return ensureEntry(this.#hosts, name, () => new MemoryHost(name, this.#options.clock, surroundings))
+    return this.#hosts.getOrInsertComputed(
+      name,
+      () => new MemoryHost(name, this.#options.clock, surroundings),
+    )
   }
 
   #routeOf(from: string, to: string): MemoryRoute {
     const delayMs = () => this.#options.delay?.(from, to) ?? 0
-    return ensureEntry(this.#routes, `${from} ${to}`, () => new MemoryRoute(this.#hostOf(to), delayMs))
+    return this.#routes.getOrInsertComputed(`${from} ${to}`, () => new MemoryRoute(this.#hostOf(to), delayMs))
   }
 }
 

@@ -10,7 +10,6 @@
  *   sector.
  */
 
-import { ensureEntry } from '../collections/maps.ts'
 import type { Random } from '../random.ts'
 import type { FileOperation, FolderOperation, MemoryNode } from './memory-node.ts'
 import { applyToFolder, FileNode, FolderNode } from './memory-node.ts'
@@ -50,7 +49,7 @@ export function afterPowerCut(root: FolderNode, cut: PowerCut): FolderNode {
   const keptLinks = new Map<FolderNode, Set<number>>()
 
   function copyOf(node: MemoryNode): MemoryNode {
-    return ensureEntry(copies, node, () => (node.kind === 'file' ? copyFile(node) : copyFolder(node)))
+    return copies.getOrInsertComputed(node, () => (node.kind === 'file' ? copyFile(node) : copyFolder(node)))
   }
   function copyFile(node: FileNode): FileNode {
     const content = node.durable.clone()
@@ -59,7 +58,7 @@ export function afterPowerCut(root: FolderNode, cut: PowerCut): FolderNode {
   }
   function keptIn(folder: FolderNode): Set<number> {
     const chooseKept = () => new Set(fate.folder(folder.pending).map(operation => operation.sequence))
-    return ensureEntry(keptLinks, folder, chooseKept)
+    return keptLinks.getOrInsertComputed(folder, chooseKept)
   }
   function copyFolder(folder: FolderNode): FolderNode {
     const entries = new Map(folder.durable)

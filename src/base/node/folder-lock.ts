@@ -210,7 +210,7 @@ function takeLock(
   file: string,
   { isReader = false, isShared = false }: LockOptions,
 ): DatabaseSync {
-  const { DatabaseSync } = loadSqlite()
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
   let database: DatabaseSync | undefined
   try {
     const isNew = !existsSync(file)
@@ -277,21 +277,5 @@ function readHolder(path: string): string {
     return readFileSync(join(path, '.lock-holder'), 'utf8').trim()
   } catch {
     return ''
-  }
-}
-
-/**
- * Loads SQLite when the first lock is needed. Suppresses the warning of Node 22 that SQLite is experimental,
- * because the functions used here are stable.
- */
-function loadSqlite(): typeof import('node:sqlite') {
-  const { emitWarning } = process
-  process.emitWarning = (warning: string | Error, ...rest: unknown[]) => {
-    if (!String(warning).includes('SQLite')) Reflect.apply(emitWarning, process, [warning, ...rest])
-  }
-  try {
-    return process.getBuiltinModule('node:sqlite')
-  } finally {
-    process.emitWarning = emitWarning
   }
 }

@@ -5,13 +5,12 @@
  */
 import { readFile, readlink, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
-import { ensureEntry } from '../collections/maps.ts'
 
 const pipes = new Map<string, Promise<Buffer>>()
 
 /** Returns all bytes of a file or a pipe. Rejects with the error of the operating system. */
 export async function readInputFile(path: string): Promise<Buffer> {
-  return (await stat(path)).isFIFO() ? ensureEntry(pipes, path, () => readFile(path)) : readFile(path)
+  return (await stat(path)).isFIFO() ? pipes.getOrInsertComputed(path, () => readFile(path)) : readFile(path)
 }
 
 /** Returns whether a path names an open file of this process, and so means something else in any other. */

@@ -139,8 +139,7 @@ export class NodeDisk implements Disk {
 
   async exists(path: string): Promise<boolean> {
     try {
-      // An idle broker polls for missing files, and an error is expensive. Older versions of Node throw
-      // anyway.
+      // An idle broker polls for missing files, and an error is expensive. Other runtimes may throw anyway.
       return (await fs.promises.stat(path, { throwIfNoEntry: false })) !== undefined
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException

@@ -4,7 +4,6 @@
  */
 import { isIP } from 'node:net'
 import type * as Tls from 'node:tls'
-import { ensureEntry } from '../collections/maps.ts'
 import type { Address } from '../network.ts'
 import { type TlsClient, type TlsContext, TlsError, type TlsProblem } from '../tls.ts'
 import { DIAL_OPTIONS } from './dns-cache.ts'
@@ -41,7 +40,7 @@ export function tlsOptionsOf(name: string, client: TlsClient): Tls.ConnectionOpt
 
 function secureContextOf(context: TlsContext): Tls.SecureContext {
   const { key, certificate, authorities, versions, ciphers } = context
-  return ensureEntry(secureContexts, context, () =>
+  return secureContexts.getOrInsertComputed(context, () =>
     tls().createSecureContext({
       key,
       cert: certificate,

@@ -3,7 +3,6 @@
  * while a blob log uses it.
  */
 
-import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { BLOBS_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
 import { diskOf } from '../../storage/directory/log-directory.ts'
@@ -35,7 +34,7 @@ export class BlobEngines {
     onLost: () => void,
   ): Promise<{ state: PartitionState; release(): Promise<void> }> {
     const { root } = partition.log
-    const shared = ensureEntry(this.#shared, root, () => ({ engine: this.#engineIn(root), users: 0 }))
+    const shared = this.#shared.getOrInsertComputed(root, () => ({ engine: this.#engineIn(root), users: 0 }))
     shared.users++
     const leave = async () => {
       if (--shared.users > 0) return

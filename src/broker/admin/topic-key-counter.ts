@@ -11,7 +11,6 @@
 
 import { type Clock, nextTurn, waitAtMost } from '../../base/clock.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
@@ -126,7 +125,7 @@ export class TopicKeyCounter {
   }
 
   #keysOf(log: PartitionLog): LogKeys {
-    return ensureEntry(this.#keys, log, () => new LogKeys(log, this.#options))
+    return this.#keys.getOrInsertComputed(log, () => new LogKeys(log, this.#options))
   }
 
   #unionOf(logs: readonly PartitionLog[]): HyperLogLog {

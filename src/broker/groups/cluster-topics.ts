@@ -3,7 +3,6 @@
  * group looks at the changes, and not at all topics, when one topic is created.
  */
 
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { type MetadataImage, nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { isRecentlyRestored } from '../../cluster/metadata/recent-restore.ts'
@@ -51,7 +50,7 @@ export class ClusterTopics implements TopicDirectory {
     const topic = this.#metadata.findTopic(name)
     if (!topic) return undefined
     this.#followRacks()
-    return ensureEntry(this.#layouts, topic, () => this.#layoutOf(topic))
+    return this.#layouts.getOrInsertComputed(topic, () => this.#layoutOf(topic))
   }
 
   names(): Iterable<string> {

@@ -13,7 +13,7 @@
  * how many different keys the topics have.
  */
 
-import { addToList, addToSet, ensureEntry } from '../../base/collections/maps.ts'
+import { addToList, addToSet } from '../../base/collections/maps.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -54,7 +54,7 @@ function wantedBy(topics: Topics): (topic: string, partition: number) => boolean
 function replicasOf(cluster: Cluster, isWanted: (topic: string, partition: number) => boolean): Replicas {
   const replicas: Replicas = new Map()
   const add = (root: string, topic: string, described: Described) => {
-    const byTopic = ensureEntry(replicas, root, () => new Map())
+    const byTopic = replicas.getOrInsertComputed(root, () => new Map())
     addToList(byTopic, topic, described)
   }
   for (const { topic, index, log, tier } of cluster.partitions) {

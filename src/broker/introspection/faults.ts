@@ -3,8 +3,6 @@
  * something, so each broker decides for itself whether it allows them.
  */
 
-import { isError } from '../../base/built-ins.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import { isOwnApi } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
@@ -34,7 +32,7 @@ const entriesByBroker = new WeakMap<BrokerContext, Map<string, Entry>>()
 function entriesOf({ context, allowsFaults }: ViewContext): Map<string, Entry> {
   if (!allowsFaults)
     throw new KafkaError('POLICY_VIOLATION', `Broker ${context.cluster.nodeId} is not running with --dev.`)
-  const entries = ensureEntry(entriesByBroker, context, () => new Map())
+  const entries = entriesByBroker.getOrInsertComputed(context, () => new Map())
   for (const [id, { endsAt }] of entries) if (endsAt <= context.clock.wall()) entries.delete(id)
   return entries
 }
@@ -69,7 +67,7 @@ export function addFault(parts: ViewContext, input: { id: string; spec: FaultSpe
     entries.set(id, { spec, fault, endsAt: parts.context.clock.wall() + lifetimeMs })
     return null
   } catch (error) {
-    throw isError(error) && error.name === 'TypeError'
+    throw Error.isError(error) && error.name === 'TypeError'
       ? new KafkaError('INVALID_REQUEST', error.message)
       : error
   }

@@ -10,7 +10,6 @@
  * If there are more offsets than the scrape can report, the rest is not read, and the sums do not include it.
  * The offset of a share group is its start offset, and `share-progress` finds it.
  */
-import { ensureEntry } from '../../base/collections/maps.ts'
 import type { MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -182,7 +181,7 @@ async function gatherGroups(
         if (!image?.partitions[partitionIndex]) continue
         const offset = pastGap(metadata.gaps.of(image.topicId, partitionIndex), committed.offset)
         const labels = { consumergroup, topic, partition: String(partitionIndex) }
-        const ofTopic = ensureEntry(sums, topic, () => ({
+        const ofTopic = sums.getOrInsertComputed(topic, () => ({
           image,
           offset: 0,
           sum: { labels: { consumergroup, topic }, value: 0 },

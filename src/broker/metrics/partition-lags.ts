@@ -4,7 +4,6 @@
  *
  * Invariant: a lag that no broker reports is null, never 0. A leader that fails is asked once per reading.
  */
-import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { peerMethod } from '../../protocol/peer-method.ts'
@@ -42,7 +41,7 @@ export async function lagsAt(
     const [topicId, index] = position
     const topic = lags[place] === null ? cluster.metadata.findTopicById(topicId) : undefined
     const leaderId = topic?.partitions[index] ? cluster.leadershipOf(topic, index).leaderId : -1
-    if (leaderId >= 0) ensureEntry(placesByLeader, leaderId, () => []).push(place)
+    if (leaderId >= 0) placesByLeader.getOrInsertComputed(leaderId, () => []).push(place)
   }
   const ask = async (leaderId: number, places: number[]) => {
     for (let from = 0; from < places.length; from += CALL_POSITIONS_MAX) {

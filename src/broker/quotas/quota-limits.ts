@@ -12,7 +12,7 @@
  * updates the maps when the cluster's quotas change.
  */
 
-import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
+import { deleteNested } from '../../base/collections/maps.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import {
@@ -117,7 +117,7 @@ class ClientLimits {
   }
 
   set(user: Name, clientId: Name, limit: number): void {
-    ensureEntry(this.#byUser, user, () => new Map()).set(clientId, limit)
+    this.#byUser.getOrInsertComputed(user, () => new Map()).set(clientId, limit)
   }
 
   delete(user: Name, clientId: Name): void {

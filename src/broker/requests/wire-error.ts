@@ -3,7 +3,6 @@
  * client.
  */
 import { InvariantError } from '../../base/assert.ts'
-import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, isSystemError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
@@ -57,7 +56,7 @@ export function wireErrorOf(error: unknown, { logger, limitHits }: ErrorRecipien
     reportDisk(error, logger)
     return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'the disk has failed' }
   }
-  const stack = isError(error) ? error.stack : String(error)
+  const stack = Error.isError(error) ? error.stack : String(error)
   const fields = { event: 'unknown-error', stack }
   logger.limited(`unknown ${stack}`, fields, 'a request failed because of a bug in the broker', 'error')
   return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null }

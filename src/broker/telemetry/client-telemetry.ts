@@ -9,7 +9,6 @@
  * too many instances, the one that has been silent for the longest time is forgotten first.
  */
 import type { Clock } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Random } from '../../base/random.ts'
 import { ConfigResourceCode, type MetadataImage } from '../../cluster/metadata/metadata-image.ts'
@@ -237,7 +236,7 @@ export class ClientTelemetry {
     const { metadata } = this.#options
     for (const name of metadata.resourcesOf(ConfigResourceCode.CLIENT_METRICS)) {
       const configs = metadata.configsOf(ConfigResourceCode.CLIENT_METRICS, name)
-      const subscription = ensureEntry(this.#subscriptions, configs, () =>
+      const subscription = this.#subscriptions.getOrInsertComputed(configs, () =>
         parseTelemetrySubscription(configs),
       )
       if (!subscription.matches(client)) continue

@@ -5,7 +5,6 @@
  * it over the network. For a stopped broker, the command runs the broker in its own process.
  */
 import { Command } from 'commander'
-import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
 import type { World } from '../../base/world.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
@@ -104,7 +103,7 @@ async function fillRunning(
       throw new InputError(
         'only Loggerhead can be restored while it is running: for etcd, use etcdutl snapshot restore',
       )
-    throw isError(error) && error.name.startsWith('Rpc') ? new InputError(reasonOf(error)) : error
+    throw Error.isError(error) && error.name.startsWith('Rpc') ? new InputError(reasonOf(error)) : error
   } finally {
     session.close()
   }
@@ -206,7 +205,7 @@ async function fill(
       },
     })
   } catch (error) {
-    if (!isError(error) || error.message !== new KvError('NOT_EMPTY').message) throw error
+    if (!Error.isError(error) || error.message !== new KvError('NOT_EMPTY').message) throw error
     throw new InputError(
       restored === 0
         ? 'the key-value store is not empty: restore into another one, or add --replace'

@@ -2,7 +2,6 @@
  * Gets the passwords that no option, variable or file has supplied. A command asks only on a terminal, so a
  * script fails with advice instead of waiting for an answer.
  */
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { KeyStorePasswordError } from '../../security/key-store/key-store-error.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
@@ -14,8 +13,8 @@ const answers = new WeakMap<Prompt['askSecret'], Map<string, Promise<string | un
 
 /** Asks each question once on a terminal, because the brokers and their services need the same passwords. */
 export function askOnce(prompt: Prompt, question: string): Promise<string | undefined> {
-  const known = ensureEntry(answers, prompt.askSecret, () => new Map())
-  return ensureEntry(known, question, () => prompt.askSecret(question))
+  const known = answers.getOrInsertComputed(prompt.askSecret, () => new Map())
+  return known.getOrInsertComputed(question, () => prompt.askSecret(question))
 }
 
 /**

@@ -9,7 +9,6 @@
  * names both a profile and another cluster, or a profile that does not exist, the command fails. It never
  * guesses.
  */
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { ClientSettings, type ConnectFlags, namesBrokers } from '../connect/client-settings.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
@@ -96,7 +95,7 @@ const printedNotes = new WeakMap<Terminal['note'], Set<string>>()
 
 /** Prints a note only once, because a command may connect to the brokers and to their services. */
 export function noteOnce({ note }: Pick<Terminal, 'note'>, line: string): void {
-  const printed = ensureEntry(printedNotes, note, () => new Set())
+  const printed = printedNotes.getOrInsertComputed(note, () => new Set())
   if (!printed.has(line)) note(line)
   printed.add(line)
 }

@@ -10,7 +10,7 @@
  * - Each job that goes wrong is reported.
  */
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
-import { isError, isPromise } from '../../base/built-ins.ts'
+import { isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isFinalResponse } from '../retry.ts'
@@ -264,7 +264,7 @@ class JobRunner implements Worker {
     this.#free(delivery)
     // A handler usually throws because of its signal, and that reason was reported already.
     if (job.isAborted) return
-    const message: unknown = isError(cause) ? cause.message : cause
+    const message: unknown = Error.isError(cause) ? cause.message : cause
     const what = typeof message === 'string' ? message : 'the handler threw'
     this.#options.onError(new JobError('failed', job, what, { cause }))
   }

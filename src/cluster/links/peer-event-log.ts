@@ -5,7 +5,6 @@
  * is therefore reported only after some seconds, unless it has answered and refuses this one.
  */
 import type { Clock } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address } from '../../base/network.ts'
 
@@ -73,7 +72,10 @@ export class PeerEventLog {
   }
 
   #toldOf(address: Address): Told {
-    return ensureEntry(this.#told, keyOf(address), () => ({ since: this.#clock.mono(), isLost: false }))
+    return this.#told.getOrInsertComputed(keyOf(address), () => ({
+      since: this.#clock.mono(),
+      isLost: false,
+    }))
   }
 }
 

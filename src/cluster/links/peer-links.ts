@@ -21,7 +21,6 @@
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Timer } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { logListenerError } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
@@ -411,7 +410,7 @@ export class PeerLinks {
   }
 
   #peerOf(nodeId: number): Peer {
-    return ensureEntry(this.#peers, nodeId, () => ({
+    return this.#peers.getOrInsertComputed(nodeId, () => ({
       nodeId,
       link: undefined,
       isMet: false,

@@ -3,7 +3,7 @@
  * A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
  */
 
-import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
+import { deleteNested } from '../../base/collections/maps.ts'
 import { NO_GAPS, type OffsetGap } from '../../protocol/offset-gaps.ts'
 
 interface RecordedGaps {
@@ -37,7 +37,7 @@ export class GapTable {
   }
 
   replay({ topicId, index, value }: GapsChange): void {
-    if (value) ensureEntry(this.#byTopic, topicId, () => new Map()).set(index, value)
+    if (value) this.#byTopic.getOrInsertComputed(topicId, () => new Map()).set(index, value)
     else deleteNested(this.#byTopic, topicId, index)
   }
 }

@@ -1,7 +1,6 @@
 /** The settings of all topics, groups and other resources, with the users who are responsible for them. */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { Principal } from '../../security/authorizer.ts'
 
@@ -44,14 +43,14 @@ export class ResourceConfigs {
 
   /** Returns how many resources of a type have settings. */
   countsOf(resourceType: number): OwnerQuota {
-    return ensureEntry(this.#counts, resourceType, () => new OwnerQuota())
+    return this.#counts.getOrInsertComputed(resourceType, () => new OwnerQuota())
   }
 
   replay({ resourceType, resourceName, value, owner, runAs }: ResourceConfigChange): void {
     const before = this.of(resourceType, resourceName)
     this.quota.add(before.owner, -configBytesOf(resourceName, before.value))
     if (before !== NONE) this.countsOf(resourceType).add(before.owner, -1)
-    const resources = ensureEntry(this.#byType, resourceType, () => new LongKeyMap())
+    const resources = this.#byType.getOrInsertComputed(resourceType, () => new LongKeyMap())
     if (value?.size) {
       resources.set(resourceName, { value, owner, runAs })
       this.quota.add(owner, configBytesOf(resourceName, value))

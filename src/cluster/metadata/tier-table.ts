@@ -7,7 +7,7 @@
  *
  * `controller/tier-changes` decides how they change.
  */
-import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
+import { deleteNested } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
@@ -84,7 +84,8 @@ export class TierTable {
   replay(change: TierChange): void {
     const { topicId } = change
     if (change.type === 'tier') {
-      if (change.value) ensureEntry(this.#byTopic, topicId, () => new Map()).set(change.index, change.value)
+      if (change.value)
+        this.#byTopic.getOrInsertComputed(topicId, () => new Map()).set(change.index, change.value)
       else deleteNested(this.#byTopic, topicId, change.index)
     } else if (change.value) {
       this.#purges.set(topicId, change.value)

@@ -12,7 +12,6 @@
  */
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { Subscribers } from '../../base/subscribers.ts'
@@ -150,7 +149,7 @@ export class Partitions {
 
   /** Returns the counters that all partitions of a topic share. */
   #trafficOf(topic: string): TopicTraffic {
-    return ensureEntry(this.#traffic, topic, () => new TopicTraffic())
+    return this.#traffic.getOrInsertComputed(topic, () => new TopicTraffic())
   }
 
   /** Number of bytes of records that clients have written and read since the start. */

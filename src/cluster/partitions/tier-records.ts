@@ -6,7 +6,6 @@
  * partitions cost the metadata log one batch.
  */
 import { type Clock, withTimeout } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
@@ -120,7 +119,7 @@ export class TierRecords {
   }
 
   #replayedEndOf(nodeId: number): Promise<number> {
-    return ensureEntry(this.#replayedEnds, nodeId, () =>
+    return this.#replayedEnds.getOrInsertComputed(nodeId, () =>
       this.#options.peers
         .call(nodeId, replayedEndMethod, undefined, { timeoutMs: TIMEOUT_MS })
         .catch(error => (error instanceof KafkaError ? -1 : Promise.reject(error)))

@@ -23,7 +23,6 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { LongKeyMap, LongKeySet } from '../../base/collections/long-key-map.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import {
   isTransactionMarker,
   type LoggedEntry,
@@ -213,7 +212,7 @@ export class GroupStore {
     for await (const entries of this.state.scan(range)) {
       for (const { key, value } of entries) {
         const { text: groupId, end } = readSized(key, REST_START)
-        const records = ensureEntry(groups, groupId, () => [])
+        const records = groups.getOrInsertComputed(groupId, () => [])
         const kind = key[REST_START - 1]
         if (kind === NAME) this.#names.add(key.toString('latin1', REST_START))
         else {

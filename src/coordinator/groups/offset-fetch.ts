@@ -1,6 +1,5 @@
 /** Reads the committed offsets of a group for OffsetFetch. */
 
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type {
   OffsetFetchGroup,
@@ -87,7 +86,7 @@ async function fetchAll(
     const presentId = topics.findTopic(topic)?.topicId
     // If clients use topic ids, the response cannot contain a deleted topic, because its id is unknown.
     if (presentId === undefined ? byId : !isOfTopic(committed, presentId)) continue
-    const result = ensureEntry(results, topic, () => ({
+    const result = results.getOrInsertComputed(topic, () => ({
       name: topic,
       topicId: byId ? presentId : ZERO_UUID,
       partitions: [],

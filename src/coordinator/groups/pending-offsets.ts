@@ -7,7 +7,7 @@
  */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { addToSet, deleteNested, ensureEntry } from '../../base/collections/maps.ts'
+import { addToSet, deleteNested } from '../../base/collections/maps.ts'
 import { OwnerQuota } from '../../base/owner-quota.ts'
 
 interface PendingOffset {
@@ -40,8 +40,8 @@ export class PendingOffsets {
   add(producerId: number, key: Buffer): void {
     const group = groupOf(key)
     const name = key.toString('latin1')
-    const ofGroup = ensureEntry(this.#groups, group, () => new LongKeyMap())
-    const offset = ensureEntry(ofGroup, name, () => ({ key, producers: new Set<number>() }))
+    const ofGroup = this.#groups.getOrInsertComputed(group, () => new LongKeyMap())
+    const offset = ofGroup.getOrInsertComputed(name, () => ({ key, producers: new Set<number>() }))
     if (!offset.producers.has(producerId)) this.#bytes.add(group, pendingBytesOf(key))
     offset.producers.add(producerId)
     addToSet(this.#transactions, producerId, offset)

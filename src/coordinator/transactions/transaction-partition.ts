@@ -14,7 +14,6 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, pause, withTimeout } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -262,7 +261,7 @@ export class TransactionPartition implements PartitionCoordinator {
   }
 
   #entryOf(id: string): Entry {
-    const entry = ensureEntry(this.#entries, id, () => new Entry(id, this))
+    const entry = this.#entries.getOrInsertComputed(id, () => new Entry(id, this))
     if (this.#idle.delete(entry)) this.#idleWeight -= weightOf(id)
     return entry
   }

@@ -8,7 +8,6 @@
  *     { "$": "undefined" }               { "$": "object", "is": { … } }   for one that has a key `$` itself
  */
 import { requireBytes } from '../../base/arguments.ts'
-import { isError } from '../../base/built-ins.ts'
 import { KvError, type KvErrorName } from '../../kv/errors.ts'
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 
@@ -61,7 +60,7 @@ export interface EncodedError {
 }
 
 export function encodeError(error: unknown): EncodedError {
-  if (!isError(error)) return { name: 'Error', message: String(error), fields: {} }
+  if (!Error.isError(error)) return { name: 'Error', message: String(error), fields: {} }
   return { name: error.name, message: error.message, fields: encodeValue({ ...error }) }
 }
 

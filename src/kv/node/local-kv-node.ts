@@ -8,7 +8,6 @@
  */
 
 import type { BackgroundTask } from '../../base/background-tasks.ts'
-import { isError } from '../../base/built-ins.ts'
 import { pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { Subscribers } from '../../base/subscribers.ts'
@@ -256,7 +255,7 @@ export class LocalKvNode implements KvNode {
       this.onOpen.notify(replica)
       return { replica, store, engine, log, space, compaction }
     } catch (error) {
-      if (isError(error)) this.#recordFailure(error, partition)
+      if (Error.isError(error)) this.#recordFailure(error, partition)
       this.#syncs?.stop()
       log.close()
       await engine.close().catch(() => {}) // it may be the engine that has failed

@@ -7,7 +7,6 @@
  */
 
 import type { BackgroundTask } from '../../base/background-tasks.ts'
-import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
@@ -91,7 +90,7 @@ export class RegionReplicas {
     const log = internalTopics.logOf(partition, { jump })
     const closing = new AbortController()
     const region = this.#open(partition, log, closing.signal).catch(error => {
-      if (!closing.signal.aborted && isError(error)) this.#fail(error, partition)
+      if (!closing.signal.aborted && Error.isError(error)) this.#fail(error, partition)
       return undefined
     })
     this.#replicas.set(index, { partition, log, closing, region })

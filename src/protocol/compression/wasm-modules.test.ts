@@ -8,7 +8,7 @@ test.each([
   ['zstd-entropy', 'ZSTD_ENTROPY_WASM'],
 ])('the WebAssembly module %s is the assembled form of its source', async (name, constant) => {
   const source = readFileSync(new URL(`${name}.wat`, import.meta.url), 'utf8')
-  // Node 22 does not inline calls itself, and would take twice as long.
+  // A runtime that does not inline calls itself would take twice as long.
   const code = compile(optimize(source, 'inline' as never)) // its types lack the names of passes
   const lines = Buffer.from(code)
     .toString('base64')

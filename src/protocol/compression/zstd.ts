@@ -177,7 +177,7 @@ export function decompressZstdTransient(
   if (bytes.length < 8 || bytes.readUInt32LE(0) !== MAGIC) return undefined
   const frame = measureFrame(bytes, 0, TRANSIENT_BLOCKS_MAX)
   const { end, blocks, hasInvalidBlock, declaredBytes } = frame
-  // Node 22 reports no error for a frame that is cut off, and would take the next input for its rest.
+  // A stream may report no error for a frame that is cut off, and take the next input for its rest.
   if (end !== bytes.length || blocks > TRANSIENT_BLOCKS_MAX) return undefined
   // A stream skips a compressed block of no bytes, but a reader of the whole frame refuses it.
   if (hasInvalidBlock) return undefined

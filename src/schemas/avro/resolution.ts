@@ -5,7 +5,7 @@
  * ends recursion. Kinds are those of Confluent's registry. Where it only says that a union lacks a branch,
  * the path and the advice here name the cause inside that branch.
  */
-import { addToList, ensureEntry } from '../../base/collections/maps.ts'
+import { addToList } from '../../base/collections/maps.ts'
 import { cite, type SchemaBudget, type SchemaDifference } from '../format.ts'
 import {
   type AvroEnum,
@@ -123,7 +123,7 @@ class Resolution {
   }
 
   #once(reader: AvroNamedType, writer: AvroNamedType, depth: number): Differences {
-    const results = ensureEntry(this.#results, reader, () => new Map())
+    const results = this.#results.getOrInsertComputed(reader, () => new Map())
     const known = results.get(writer)
     if (known) return known
     results.set(writer, NONE)

@@ -4,7 +4,6 @@
  * A payload is one JSON value in UTF-8. Its numbers keep all their digits when it is printed or encoded, but
  * they are checked as doubles.
  */
-import { isError } from '../../base/built-ins.ts'
 import { isJsonArray, isJsonObject, type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import {
   type MessageIndexes,
@@ -114,7 +113,7 @@ function withinStack<T>(budget: SchemaBudget, action: () => T): T {
   try {
     return action()
   } catch (error) {
-    if (isError(error) && error.name === 'RangeError') budget.requireDepth(Infinity)
+    if (Error.isError(error) && error.name === 'RangeError') budget.requireDepth(Infinity)
     throw error
   }
 }

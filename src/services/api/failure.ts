@@ -1,6 +1,6 @@
 /** Gives all errors of the services' own JSON APIs one form, `ApiFailure`. */
 
-import { isError } from '../../base/built-ins.ts'
+import { isAbortError } from '../../base/built-ins.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../base/http/http.ts'
 import { logBug } from '../../base/logger.ts'
@@ -65,8 +65,7 @@ export function apiFailureOf(
   // The broker restores the damaged batches from other replicas, and has logged where they are.
   if (error instanceof CorruptionError)
     return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log on the broker is corrupt' }
-  if (isError(error) && error.name === 'AbortError')
-    return { status: 503, error: 'UNAVAILABLE', message: 'the request was cancelled' }
+  if (isAbortError(error)) return { status: 503, error: 'UNAVAILABLE', message: 'the request was cancelled' }
   if (isRestartRequired(error)) return { status: 503, error: 'UNAVAILABLE', message: error.message }
   const culprit = `the service ${service}`
   logBug(logger, culprit, error)

@@ -8,7 +8,6 @@
 
 import { LRUCache } from 'lru-cache'
 import type { Clock } from '../../base/clock.ts'
-import { ensureEntry } from '../../base/collections/maps.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Thread, ThreadTask } from '../../base/thread.ts'
@@ -260,7 +259,7 @@ export class ThreadedAnalyzer {
   }
 
   #digestOf(definition: SchemaDefinition): string {
-    return ensureEntry(this.#digests, definition, () => digestOf(definition.schema))
+    return this.#digests.getOrInsertComputed(definition, () => digestOf(definition.schema))
   }
 }
 

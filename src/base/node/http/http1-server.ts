@@ -55,13 +55,7 @@ import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { contentLengthOf, type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
-import {
-  declineUpgrade,
-  hasUnlistedHeaders,
-  keepParsing,
-  keepPaused,
-  requireWholeReads,
-} from './parser-hooks.ts'
+import { declineUpgrade, keepParsing, keepPaused, requireWholeReads } from './parser-hooks.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
@@ -241,7 +235,7 @@ export class Http1Server {
       if (socket.destroyed) return
       const last = this.#lastRequests.get(socket)
       const isTooEarly = last?.response && (last.next || !mayHaveArrived(last.response))
-      if (isTooEarly || hasUnlistedHeaders(request)) return void this.#pieces.disconnect(socket)
+      if (isTooEarly) return void this.#pieces.disconnect(socket)
       const padding = this.#paddings.get(socket)
       const contentLength = contentLengthOf(request)
       padding?.expect(contentLength)

@@ -15,7 +15,6 @@ interface Parser {
 type ParsedSocket = Socket & { parser?: Parser | null }
 
 const READ_BYTES_MAX = 64 << 10
-const LISTED_HEADER_PARTS_MAX = 2_000
 /** The connections that have sent a request with `Upgrade`. */
 const upgrading = new WeakSet<Socket>()
 
@@ -48,14 +47,6 @@ export function keepParsing(socket: ParsedSocket): void {
  */
 export function keepPaused(socket: Socket): void {
   socket.on('resume', () => socket.isPaused() && socket.emit('pause'))
-}
-
-/**
- * Node 22 obeys the headers after the first thousand, but does not list them, so that the length of a body
- * could be hidden. Later versions refuse such a request.
- */
-export function hasUnlistedHeaders({ rawHeaders }: IncomingMessage): boolean {
-  return rawHeaders.length >= LISTED_HEADER_PARTS_MAX
 }
 
 /** The server's `shouldUpgradeCallback`. Clients such as Java's offer `h2c` with ordinary requests. */

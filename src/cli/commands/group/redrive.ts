@@ -7,7 +7,6 @@
  * Runs take turns, through the lock `GROUP.redrive.lock`. A transaction would not do: by default, a share
  * group also gets the records of an aborted one.
  */
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
 import { acquireGroupLock, type GroupLock } from '../../../client/group-lock.ts'
@@ -158,7 +157,7 @@ class Redrive {
       const identity = identityOf(letter)
       if (this.#seen.has(identity)) continue
       this.#seen.add(identity)
-      const count = ensureEntry(this.counts, topic, () => ({ topic, sent: 0, skipped: 0 }))
+      const count = this.counts.getOrInsertComputed(topic, () => ({ topic, sent: 0, skipped: 0 }))
       const obstacle = await this.#sendOne(letter)
       count[obstacle ? 'skipped' : 'sent']++
       if (!obstacle) continue

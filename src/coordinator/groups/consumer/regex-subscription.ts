@@ -6,7 +6,6 @@
  * happens in slices, because a cluster may have many topics, and a client may send a costly expression.
  * `topics` changes only at the end of a scan.
  */
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
@@ -88,7 +87,7 @@ export class RegexSubscription {
     if (this.#members.get(member) === viewer.name) return
     this.removeMember(member)
     this.#members.set(member, viewer.name)
-    const known = ensureEntry(this.#viewers, viewer.name, () => ({ viewer, members: 0 }))
+    const known = this.#viewers.getOrInsertComputed(viewer.name, () => ({ viewer, members: 0 }))
     if (known.members++ === 0) this.#revision = this.#scan = undefined
     try {
       if (this.#pattern === undefined) this.#pattern = pattern ?? compileRegex(this.#source)

@@ -4,7 +4,6 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { estimateHeapBytes, MEMBER_BYTES } from '../group-memory.ts'
 import type { RebalanceParticipant } from '../rebalances/event.ts'
@@ -145,7 +144,7 @@ export class HeartbeatMembers<M extends MemberMetadata> {
     const alone = [member]
     this.#ownedItems += countItems(member.current.assigned) + countItems(member.current.revoking)
     for (const [key, epochs] of [...member.current.assigned, ...member.current.revoking]) {
-      const owners = ensureEntry(this.#owners, key, () => new Map())
+      const owners = this.#owners.getOrInsertComputed(key, () => new Map())
       for (const number of epochs.keys()) owners.set(number, owners.get(number)?.concat(member) ?? alone)
     }
   }

@@ -3,7 +3,6 @@
  *
  * Invariant: the work and the result are bounded, whatever the leader of a classic group has sent.
  */
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import { readClassicAssignment, withTopicNames } from '../consumer/embedded-protocol.ts'
 import type { Group } from '../group.ts'
 import { itemListsOf } from '../heartbeat/assignment.ts'
@@ -123,7 +122,7 @@ function ownersOf(
     for (const { topic, partitions } of owned) {
       count += Math.max(1, partitions.length)
       if (count > PARTITIONS_MAX) return undefined
-      const ofTopic = ensureEntry(owners, topic, () => new Map())
+      const ofTopic = owners.getOrInsertComputed(topic, () => new Map())
       for (const partition of partitions) {
         const others = ofTopic.get(partition)
         if (others && others.length > 1) others.push(member)

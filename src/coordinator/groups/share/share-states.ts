@@ -7,7 +7,6 @@
  * - A group has one such task at a time. While that of an operator runs, no member can join.
  */
 import { type Clock, waitAtMost } from '../../../base/clock.ts'
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
 import { errorCodeOf } from '../../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
@@ -159,7 +158,7 @@ export class ShareStates {
   }
 
   #tasksOf(group: ShareGroup): Tasks {
-    return ensureEntry(this.#tasks, group, () => ({ turns: new Semaphore(1), operators: 0 }))
+    return this.#tasks.getOrInsertComputed(group, () => ({ turns: new Semaphore(1), operators: 0 }))
   }
 }
 

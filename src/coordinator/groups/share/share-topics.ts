@@ -9,7 +9,6 @@
  * Invariant: only initialized partitions are assigned.
  */
 
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import {
   encodeRecordValue,
   groupRecords,
@@ -129,7 +128,7 @@ export class ShareTopics {
   }
 
   add(topicId: string, topicName: string, partitions: readonly number[], isAwaited = false): void {
-    const topic = ensureEntry(this.#byId, topicId, () => ({
+    const topic = this.#byId.getOrInsertComputed(topicId, () => ({
       topicName,
       initializing: new Set<number>(),
       initialized: new Set<number>(),

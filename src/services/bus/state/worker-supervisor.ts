@@ -10,7 +10,6 @@
  */
 
 import { nextTurn, pause, type Timer, waitAtMost } from '../../../base/clock.ts'
-import { ensureEntry } from '../../../base/collections/maps.ts'
 import type { HealthCheck } from '../../../base/health-check.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { NotAppliedError } from '../../../protocol/call-error.ts'
@@ -188,7 +187,7 @@ export class WorkerSupervisor implements StateMachine {
   }
 
   #entryOf({ entries, term }: Tenure, kind: WorkerKind, name: string): Entry {
-    return ensureEntry(entries, `${kind.name}/${name}`, () => ({
+    return entries.getOrInsertComputed(`${kind.name}/${name}`, () => ({
       kind,
       store: new WorkerState(kind.name, name, this.#log, term),
       changes: new Semaphore(1),

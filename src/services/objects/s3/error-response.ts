@@ -2,7 +2,7 @@
  * Turns what a handler has thrown into an error of S3. A client repeats a request after status 500 or 503.
  * The text of an unexpected error goes only to the log, because it may have secrets.
  */
-import { isError } from '../../../base/built-ins.ts'
+import { isAbortError } from '../../../base/built-ins.ts'
 import { CorruptionError, hasCode } from '../../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../../base/http/http.ts'
 import { type Logger, logBug } from '../../../base/logger.ts'
@@ -37,7 +37,7 @@ export function toS3Error(error: unknown, logger: Logger): CommandError {
   }
   if (hasCode(error, 'ENOSPC')) return s3Error('InsufficientStorage')
   if (error instanceof CorruptionError) return s3Error('InternalError', 'The log of the bucket is corrupt.')
-  if (isError(error) && ['AbortError', 'ConnectionError'].includes(error.name))
+  if (isAbortError(error) || (Error.isError(error) && error.name === 'ConnectionError'))
     return s3Error('ServiceUnavailable')
   logBug(logger, 'the service objects', error)
   return s3Error('InternalError')
