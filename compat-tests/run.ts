@@ -4,7 +4,7 @@
  * Without --live, a suite compares Loggerhead with its recording. A suite whose recording is stale runs live.
  * The last line is `N passed, N failed`. If scenarios were skipped, the line before it has their number.
  */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -37,7 +37,6 @@ const usage = `npm run compat -- [OPTIONS] [WORDS]
               Linux in QEMU and all of ACME
   --cluster   uses three nodes of Loggerhead in place of one broker
   --docker    builds the image, and runs the suites in docker/
-  --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports
   --slice N   runs one of the six slices of the rotation, or a part such as 1/2`
 
 const { values, positionals: words } = readArguments()
@@ -51,7 +50,6 @@ if (!installLocked(suitesFolder, 'compat-tests: installing clients (once)', ['--
   fail('`npm ci` failed; its message is above')
 currentBuild()
 
-const node = values['node-22'] ? oldestNode() : process.execPath
 const suites = chooseSuites()
 const identities = new Map(suites.filter(list.hasRecording).map(suite => [suite, identityOf(suite)]))
 const stale = suites.filter(isStale)
@@ -74,7 +72,7 @@ process.exitCode = counts.failed === 0 ? 0 : 1
 
 function readArguments() {
   const flag = { type: 'boolean', default: false } as const
-  const flags = { live: flag, record: flag, long: flag, cluster: flag, docker: flag, 'node-22': flag }
+  const flags = { live: flag, record: flag, long: flag, cluster: flag, docker: flag }
   try {
     return parseArgs({ allowPositionals: true, options: { ...flags, slice: { type: 'string' } } })
   } catch (error) {
@@ -117,14 +115,13 @@ function isStale(suite: string): boolean {
 function play(chosen: readonly string[]) {
   const config = join(suitesFolder, values.docker ? 'docker' : '.', 'vitest.config.ts')
   const env = {
-    COMPAT_NODE: node,
     COMPAT_LIVE: live.join(','),
     COMPAT_SCRATCH: scratch,
     ...(chosen.some(suite => live.includes(suite) && list.usesSharedKafka(suite)) && { COMPAT_KAFKA: 'yes' }),
     ...(values.long && { COMPAT_LONG: 'yes' }),
     ...(values.cluster && { COMPAT_CLUSTER: 'yes' }),
   }
-  return runVitest(['--config', config, ...chosen.map(suite => join(suitesFolder, suite))], { node, env })
+  return runVitest(['--config', config, ...chosen.map(suite => join(suitesFolder, suite))], { env })
 }
 
 function suiteOf({ path }: FileResult): string {
@@ -170,13 +167,6 @@ function conclude(file: FileResult): void {
       )
     count(titles.length === 0)
   }
-}
-
-function oldestNode(): string {
-  const path = join(suitesFolder, 'node_modules', `node-22-linux-${process.arch}`, 'bin', 'node')
-  if (!existsSync(path))
-    fail(`there is no Node 22 for ${process.platform} ${process.arch} in compat-tests/package.json`)
-  return path
 }
 
 function fail(why: string): never {

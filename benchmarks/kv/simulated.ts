@@ -6,9 +6,9 @@
  * CPU time is real, and includes the simulation and its clients.
  */
 import { pause } from '../../src/base/clock.ts'
-import { SeededRandom } from '../../src/base/random.ts'
 import { PutRequest } from '../../src/kv/messages.ts'
 import { encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 
 const clients = Number(process.argv[2] ?? 99)

@@ -4,7 +4,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { KeySealer } from '../../src/security/sealed-key.ts'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { runOrThrow } from '../../test/support/harness/process.ts'
 import { type AcmeCluster, PASSPHRASE } from './acme-cluster.ts'
 
@@ -14,7 +13,7 @@ type Places = Map<string, Buffer>
 const SEALED_KEY = /\{"passphraseId":"\w+","salt":"[^"]+","ciphertext":"[^"]+"\}/g
 const COMMAND = join(import.meta.dirname, '../../bin/loggerhead.js')
 
-const loggerhead = (...args: string[]) => runOrThrow(brokerNode(), [COMMAND, ...args])
+const loggerhead = (...args: string[]) => runOrThrow(process.execPath, [COMMAND, ...args])
 
 /** Returns the data folders and logs of all brokers, and a backup, a dump and the settings of the first. */
 export async function everythingWritten(cluster: AcmeCluster): Promise<Places> {

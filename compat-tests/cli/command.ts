@@ -1,6 +1,5 @@
 /** Runs the `loggerhead` command in its own process against any broker, as a user does. */
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { run } from '../../test/support/harness/process.ts'
 
 const bin = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
@@ -29,7 +28,7 @@ export type Cli = (args: readonly string[], input?: string | Buffer) => Promise<
 export function cliFor(bootstrap: string): Cli {
   return async (args, input = '') => {
     const env = { ...process.env, LOGGERHEAD_BROKERS: bootstrap }
-    const { code, stdout, stderr } = await run(brokerNode(), [bin, ...args], {
+    const { code, stdout, stderr } = await run(process.execPath, [bin, ...args], {
       input,
       env,
       timeoutMs: 60_000,

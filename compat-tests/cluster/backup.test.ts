@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { expect, test } from 'vitest'
-import { brokerNode, isServing } from '../../test/support/harness/broker.ts'
+import { isServing } from '../../test/support/harness/broker.ts'
 import {
   freePort,
   type Launched,
@@ -78,7 +78,7 @@ test('a backup has whole transactions, and a consumer that lives through its res
       'group.initial.rebalance.delay.ms=0',
     ].map(one => `--set=${one}`)
     const args = [program, 'start', '--data', data, `--port=${port}`, '--http-port=0', ...settings]
-    broker = launch(brokerNode(), args, join(folder, 'log'))
+    broker = launch(process.execPath, args, join(folder, 'log'))
     const isUp = () => {
       if (!broker!.isRunning) throw new Error(`the broker has ended:\n${lastLines(join(folder, 'log'), 8)}`)
       return isServing('localhost', port)
@@ -96,7 +96,7 @@ test('a backup has whole transactions, and a consumer that lives through its res
     const writing = Array.from({ length: PRODUCERS }, (_, i) => transact(kafka, `writer-${i}`, valuesOf(i)))
     await until('some transactions', () => survivor.c!.length >= 20, WAIT_MS)
     const promised = [...survivor.c!]
-    await runOrThrow(brokerNode(), [program, 'backup', backup, '--data', data], { timeoutMs: WAIT_MS })
+    await runOrThrow(process.execPath, [program, 'backup', backup, '--data', data], { timeoutMs: WAIT_MS })
     isStopped = true
     await Promise.all(writing)
 

@@ -18,7 +18,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import {
   freePorts,
   type Launched,
@@ -47,10 +46,17 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
   ]
   const bootstrap = [0, 1, 2].map(index => `localhost:${port + index}`).join()
   const command = (...args: string[]) =>
-    runOrThrow(brokerNode(), [program, ...args, '-b', bootstrap], { timeoutMs: 120_000 })
+    runOrThrow(process.execPath, [program, ...args, '-b', bootstrap], { timeoutMs: 120_000 })
   const whenReady = (brokers: number) =>
     until(`${brokers} brokers`, async () => {
-      const { stdout } = await run(brokerNode(), [program, 'cluster', 'health', '--json', '-b', bootstrap])
+      const { stdout } = await run(process.execPath, [
+        program,
+        'cluster',
+        'health',
+        '--json',
+        '-b',
+        bootstrap,
+      ])
       const { healthy, brokers: ids } = JSON.parse(stdout || '{}')
       return healthy && ids.length === brokers
     })
@@ -60,7 +66,7 @@ test('a single broker becomes a cluster, and another broker joins and leaves, wh
     await running?.ended
     if (args.includes('--nodes'))
       await rename(join(folder, 'data'), join(folder, 'cluster/1')).catch(() => {})
-    running = launch(brokerNode(), [program, 'start', ...ports, ...args], join(folder, 'log'), {
+    running = launch(process.execPath, [program, 'start', ...ports, ...args], join(folder, 'log'), {
       cwd: folder,
     })
     if (brokers !== null) await whenReady(brokers)

@@ -11,7 +11,6 @@ import { fileURLToPath } from 'node:url'
 import kafkajs, { type KafkaConfig } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { localCertificatesIn, renewLocalCertificates } from '../../src/base/node/local-authority.ts'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import {
   freePort,
   type Launched,
@@ -103,7 +102,7 @@ class RollingCluster {
       .replaceAll('/etc/loggerhead/authority.pem', localCertificatesIn(this.folder).authority)
     await writeFile(file, lines.join('') + places)
     const log = join(this.folder, `${nodeId}.log`)
-    const node = launch(brokerNode(), [program, 'start', '--config', file], log)
+    const node = launch(process.execPath, [program, 'start', '--config', file], log)
     this.#running.set(nodeId, node)
     node.ended.then(code => code > 0 && console.error(`node ${nodeId} ended: ${lastLines(log)}`))
   }
@@ -153,7 +152,7 @@ test('a cluster gets TLS, logins and access rules while clients write and read',
   const [plain, secure] = [cluster.bootstrap('plain'), cluster.bootstrap('secure')]
   const { authority } = localCertificatesIn(cluster.folder)
   const command = (options: readonly string[], args: readonly string[], input?: string) =>
-    runOrThrow(brokerNode(), [program, ...args, ...options], {
+    runOrThrow(process.execPath, [program, ...args, ...options], {
       timeoutMs: 120_000,
       env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(ADMIN) },
       ...(input !== undefined && { input }),
@@ -200,7 +199,7 @@ test('a cluster gets TLS, logins and access rules while clients write and read',
     await expect(command(asBefore, ['topic', 'list', '--timeout', '1'])).rejects.toThrow(/exit 1/)
     const stranger = ['-b', secure, '--tls-ca', authority, '--user', SERVICE]
     await expect(
-      runOrThrow(brokerNode(), [program, 'topic', 'create', 'others', ...stranger], {
+      runOrThrow(process.execPath, [program, 'topic', 'create', 'others', ...stranger], {
         env: { ...process.env, LOGGERHEAD_PASSWORD: passwordOf(SERVICE) },
       }),
     ).rejects.toThrow(/AUTHORIZATION_FAILED/)

@@ -18,12 +18,7 @@ import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { work } from '../../src/queue.ts'
 import { ConsumerMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
 import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
-import {
-  type BrokerOptions,
-  type BrokerProcess,
-  brokerNode,
-  createBroker,
-} from '../../test/support/harness/broker.ts'
+import { type BrokerOptions, type BrokerProcess, createBroker } from '../../test/support/harness/broker.ts'
 import {
   ask,
   type Cluster,
@@ -151,7 +146,7 @@ async function createNode(archive: string, { settings, ...options }: BrokerOptio
   return Object.assign(broker, {
     urls: { kv: kv!, s3: s3!, archive: `file://${archive}` },
     loggerhead: (line: string, input = '') =>
-      runOrThrow(brokerNode(), [program, ...line.split(' ')], { env, input }),
+      runOrThrow(process.execPath, [program, ...line.split(' ')], { env, input }),
     async install(build: string) {
       await unlink(sources)
       await symlink(build, sources)

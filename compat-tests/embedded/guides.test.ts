@@ -1,6 +1,5 @@
 /** Runs the first programs of the guides that need a client. `test/docs/guides.test.ts` runs the others. */
 import { expect, test } from 'vitest'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { guides, missingLines, needsNodeClient } from '../../test/support/harness/guides.ts'
 import { run } from '../../test/support/harness/process.ts'
 import { installConfluentBinding } from '../support/confluent-binding.ts'
@@ -14,7 +13,7 @@ test.for(guides.filter(needsNodeClient))(
     if (confluentMissing && guide.program.includes('@confluentinc')) skip(confluentMissing)
     expect(guide.printed).not.toEqual([])
     const args = ['--import', './built-package.mjs', '--input-type=module']
-    const { code, stdout, stderr } = await run(brokerNode(), args, {
+    const { code, stdout, stderr } = await run(process.execPath, args, {
       cwd: import.meta.dirname,
       input: guide.program,
     })

@@ -7,7 +7,6 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { run, runOrThrow } from '../../test/support/harness/process.ts'
 
 const root = dirname(dirname(import.meta.dirname))
@@ -263,13 +262,13 @@ test.each([
     const test = (name, run) => run().then(() => console.log('ok'))`
   const cwd = newProject({})
   writeFileSync(join(cwd, 'program.js'), head + disturbedTests)
-  expect(await runOrThrow(brokerNode(), ['program.js'], { cwd })).toBe('ok\nok\nok\n')
+  expect(await runOrThrow(process.execPath, ['program.js'], { cwd })).toBe('ok\nok\nok\n')
 })
 
 test('a start says what to change if the real process.nextTick is faked', async () => {
   const program = `const clock = require('@sinonjs/fake-timers').install()
     require('loggerhead').createBroker().catch(error => (clock.uninstall(), console.log(error.message)))`
-  expect(await runOrThrow(brokerNode(), ['--eval', program], { cwd: folder })).toContain('toNotFake')
+  expect(await runOrThrow(process.execPath, ['--eval', program], { cwd: folder })).toContain('toNotFake')
 })
 
 /**
@@ -285,7 +284,7 @@ function newProject(settings: object): string {
 /** Runs jest, and returns the number of tests that have passed, and the errors of the others. */
 async function jest(project: string, nodeFlags: readonly string[]): Promise<Outcome> {
   const bin = join(folder, 'node_modules', 'jest', 'bin', 'jest.js')
-  const { stdout, stderr } = await run(brokerNode(), [...nodeFlags, bin, '--json'], { cwd: project })
+  const { stdout, stderr } = await run(process.execPath, [...nodeFlags, bin, '--json'], { cwd: project })
   if (!stdout.startsWith('{')) return { passed: 0, errors: [stdout, stderr] }
   const { numPassedTests, testResults } = JSON.parse(stdout) as JestReport
   const errors = testResults.filter(({ status }) => status === 'failed').map(({ message }) => message)

@@ -1,7 +1,6 @@
 /** Runs the example for `node:test` from docs/guides/embedding.md unchanged. */
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { run } from '../../test/support/harness/process.ts'
 
 const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
@@ -14,7 +13,7 @@ test('node:test runs with a broker that is reset between tests, and ends by itse
     '--test-reporter=tap',
     path('./node-test.ts'),
   ]
-  const { code, stdout } = await run(brokerNode(), args, { timeoutMs: 30_000 })
+  const { code, stdout } = await run(process.execPath, args, { timeoutMs: 30_000 })
   expect(stdout).toMatch(/^# pass 2$/m)
   expect(code).toBe(0)
 })

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { run } from '../../test/support/harness/process.ts'
 
 const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
@@ -15,7 +14,7 @@ test('a program stores orders, and finds them again when it starts the next time
   const expected = ["{ item: 'cup', total: 9 }", '2 cup', '1 tea', '3 1', ''].join('\n')
   const args = ['--import', path('./built-package.mjs'), path('./store-orders.ts')]
   for (let start = 0; start < 2; start++) {
-    const { code, stdout, stderr } = await run(brokerNode(), args, { cwd, timeoutMs: 30_000 })
+    const { code, stdout, stderr } = await run(process.execPath, args, { cwd, timeoutMs: 30_000 })
     expect(stderr).toBe('')
     expect(stdout).toBe(expected)
     expect(code).toBe(0)

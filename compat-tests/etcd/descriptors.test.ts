@@ -1,6 +1,5 @@
 import { loadFileDescriptorSetFromBuffer, type ServiceDefinition } from '@grpc/proto-loader'
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
 import {
@@ -13,6 +12,7 @@ import { describeServices } from '../../src/services/etcd/grpc/descriptors.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
 import type { KvServingNode } from '../../src/services/etcd/grpc/kv-serving-node.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
 /** The procedures are only described, not called, so they need no store. */

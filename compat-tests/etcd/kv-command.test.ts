@@ -8,7 +8,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import {
   type Finished,
@@ -104,7 +103,7 @@ describe.skipIf(goMissing !== undefined)('loggerhead kv does what etcdctl does',
 
   test('runs a program while it holds a lock, and has its exit code', { timeout: 120_000 }, async () => {
     const args = ['lock', 'job', '--', 'sh', '-c', 'echo "$ETCD_LOCK_REV"; exit 7']
-    const commands = { etcdctl: [etcdctl], loggerhead: [brokerNode(), loggerhead, 'kv'] }
+    const commands = { etcdctl: [etcdctl], loggerhead: [process.execPath, loggerhead, 'kv'] }
     const [expected, result] = await Promise.all(
       kinds.map(async kind => {
         const [program, ...first] = commands[kind]

@@ -2,7 +2,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { goProgram } from '../../test/support/harness/go.ts'
 import { freePort, type Launched, launch, until } from '../../test/support/harness/process.ts'
 import { isLive } from '../support/peer-answers.ts'
@@ -50,7 +49,7 @@ export async function membersOf(
 
 /** Returns the command to which the flags of etcd are added. */
 export async function commandOf(program: EtcdProgram): Promise<[command: string, ...args: string[]]> {
-  return program === 'etcd' ? [await goProgram('etcd', etcdTools)] : [brokerNode(), loggerhead, 'etcd']
+  return program === 'etcd' ? [await goProgram('etcd', etcdTools)] : [process.execPath, loggerhead, 'etcd']
 }
 
 /** Starts members, and waits for the words in their logs that scripts wait for. The logs are in `folder`. */

@@ -3,7 +3,6 @@
  * messages are described by Loggerhead's own schemas.
  */
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
-import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
 import {
   decodeMessage,
@@ -14,6 +13,7 @@ import {
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
 import type { KvServingNode } from '../../src/services/etcd/grpc/kv-serving-node.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
 type Message = EncodableMessage<ProtobufFields>

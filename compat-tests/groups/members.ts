@@ -3,7 +3,7 @@
  * each record that they read.
  */
 import { fileURLToPath } from 'node:url'
-import { brokerNode, type Endpoint } from '../../test/support/harness/broker.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
 import { toolArguments } from '../../test/support/harness/kafka-jars.ts'
 
 export interface Sighting {
@@ -67,7 +67,7 @@ const java = (assignor: string): Client => ({
 
 const script = (file: string): Client => ({
   read: readPlain,
-  command: ({ bootstrap }, group, topic) => [brokerNode(), [`${here}/${file}`, bootstrap, group, topic]],
+  command: ({ bootstrap }, group, topic) => [process.execPath, [`${here}/${file}`, bootstrap, group, topic]],
 })
 
 export const clients: Record<string, Client> = {

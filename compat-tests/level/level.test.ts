@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
 import { Level } from '../../src/level.ts'
-import { brokerNode } from '../../test/support/harness/broker.ts'
 import { run } from '../../test/support/harness/process.ts'
 
 const require = createRequire(import.meta.url)
@@ -24,7 +23,7 @@ test.each(['lsm', 'btree', 'memory'])(
   { timeout },
   async engine => {
     const program = fileURLToPath(new URL('own-suite.ts', import.meta.url))
-    const { code, stdout } = await run(brokerNode(), [program, engine], { timeoutMs: timeout })
+    const { code, stdout } = await run(process.execPath, [program, engine], { timeoutMs: timeout })
     expect(stdout.split('\n').filter(line => line.startsWith('not ok'))).toEqual([])
     expect(code).toBe(0)
     expect(Number(/^# pass +(\d+)$/m.exec(stdout)![1])).toBeGreaterThan(4_000)

@@ -4,7 +4,6 @@
  */
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import { Compression, type CompressionName } from '../../src/protocol/compression.ts'
 import { type BatchOptions, buildBatch, readRecords } from '../../src/protocol/record.ts'
 import * as batch from '../../src/protocol/record-batch.ts'
@@ -14,6 +13,7 @@ import {
   ControlType,
 } from '../../src/protocol/record-control.ts'
 import type { RecordInput } from '../../src/protocol/record-writer.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { recompressed } from '../../test/support/fixtures/producer-batches.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { run } from '../../test/support/harness/process.ts'

@@ -2,7 +2,7 @@
  * Compares what both brokers decide for many sets of access rules, which allow and deny, with every kind of
  * pattern, principal and host. The sets are random, but the same in every run.
  */
-import { SeededRandom } from '../../src/base/random.ts'
+
 import {
   CreatePartitions,
   CreateTopics,
@@ -10,6 +10,7 @@ import {
   DescribeConfigs,
   Metadata,
 } from '../../src/protocol/messages/index.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { until } from '../../test/support/harness/process.ts'
 import type { Body, Caller } from '../support/answers.ts'
 import { addRules, type Binding, type SecuredScene, securedSuite } from './secured-scenario.ts'

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { copyFolder } from '../../test/support/fixtures/copied-folder.ts'
 import { damageFile } from '../../test/support/fixtures/file-damages.ts'
 import {
@@ -14,7 +15,6 @@ import {
 import { readWhole, replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
-import { SeededRandom } from '../base/random.ts'
 import { checkDirectory } from '../storage/directory/check.ts'
 import { openDataFolders, requireIdentity, writeIdentity } from '../storage/directory/data-folder.ts'
 import { repairCopy } from '../storage/directory/restore-copy.ts'

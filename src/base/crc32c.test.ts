@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { crc32c, crc32cByTable, crc32cResetWord, NATIVE_AFTER_BYTES } from './crc32c.ts'
-import { SeededRandom } from './random.ts'
 
 const isNativeLoaded = () =>
   Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('@node-rs'))

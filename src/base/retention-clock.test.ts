@@ -19,12 +19,10 @@ test('trusts a jump forward only after two more readings agree with it', () => {
   clock.leap(30 * DAY)
   clock.freeze(300_000)
   expect(time.read()).toBe(100 * DAY + 300_000)
-  expect(time.isDoubting).toBe(true)
   clock.freeze(300_000)
   expect(time.read()).toBe(100 * DAY + 600_000)
   clock.freeze(300_000)
   expect(time.read()).toBe(130 * DAY + 900_000)
-  expect(time.isDoubting).toBe(false)
 })
 
 test('readings in quick succession confirm nothing', () => {
@@ -45,7 +43,6 @@ test('a jump that is undone has no effect', () => {
   clock.leap(-30 * DAY)
   clock.freeze(300_000)
   expect(time.read()).toBe(100 * DAY + 600_000)
-  expect(time.isDoubting).toBe(false)
 })
 
 test('each further jump must be confirmed again', () => {

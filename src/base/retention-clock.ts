@@ -208,11 +208,6 @@ export class RetentionClock {
     return ageMs
   }
 
-  /** Whether the wall clock has jumped and is not trusted yet. */
-  get isDoubting(): boolean {
-    return this.#doubted !== undefined
-  }
-
   get #isBehind(): boolean {
     return this.#latest.wall < this.#highestMs - TOLERANCE_MS
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { openOneNode } from '../../test/support/fixtures/one-node.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
-import { SeededRandom } from '../base/random.ts'
 import { KeySealer } from '../security/sealed-key.ts'
 import { CertificateRecords } from './certificate-records.ts'
 

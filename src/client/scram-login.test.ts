@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { logInWithScram } from './scram-login.ts'
 
 /** The example of RFC 7677. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
-import { SeededRandom } from '../base/random.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { Controller } from './controller/controller.ts'

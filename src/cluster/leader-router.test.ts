@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
-import { SeededRandom } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type Idempotency, peerMethod } from '../protocol/peer-method.ts'
 import { LeaderRouter, type LeaderRouterOptions } from './leader-router.ts'

@@ -5,10 +5,10 @@
  */
 import { describe, expect, test } from 'vitest'
 import { PLAIN_RULES } from '../../test/support/fakes/partition-rules.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { type NodeOptions, type OneNode, openOneNode } from '../../test/support/fixtures/one-node.ts'
 import { readWhole, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
-import { SeededRandom } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { buildBatch, readRecords } from '../protocol/record.ts'
 import { batchPositions } from '../protocol/record-batch.ts'

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { InvariantError } from '../base/assert.ts'
 import { silentLogger } from '../base/logger.ts'
-import { SeededRandom } from '../base/random.ts'
 import { DeadlineQueue } from './deadline-queue.ts'
 
 class Sleeper {

@@ -10,9 +10,9 @@ import {
   syncRequest,
 } from '../../test/support/clients/group-client.ts'
 import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { changedEngine, openStateEngine } from '../../test/support/fakes/state-engine.ts'
 import { seed } from '../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../base/random.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { offsetRecord } from './groups/record-codec.ts'

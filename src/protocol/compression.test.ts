@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import {
   Compression,
   type CompressionName,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { namedBatchVectors } from '../../test/support/fixtures/batch-vectors.ts'
-import { SeededRandom } from '../base/random.ts'
 import { decompress } from './compression.ts'
 import { type ErrorName, InvalidRecordsError, KafkaError } from './errors.ts'
 import { buildBatch } from './record.ts'

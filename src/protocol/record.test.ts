@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { namedBatchVectors, type VectorRecord } from '../../test/support/fixtures/batch-vectors.ts'
 import { recompressed } from '../../test/support/fixtures/producer-batches.ts'
-import { SeededRandom } from '../base/random.ts'
 import { Compression, type CompressionName } from './compression.ts'
 import { KafkaError } from './errors.ts'
 import { type BatchRecord, buildBatch, iterateRecords, openRecords, readRecords } from './record.ts'

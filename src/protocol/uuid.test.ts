@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { isUuid, newUuid } from './uuid.ts'
 
 test('new ids are version 4 uuids, and never begin with a dash', () => {

@@ -3,10 +3,10 @@
  * forgets a rule when another one is removed would be found here (CVE-2024-27309).
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { byEffort } from '../../test/support/harness/effort.ts'
 import { seed } from '../../test/support/harness/seeds.ts'
 import { silentLogger } from '../base/logger.ts'
-import { SeededRandom } from '../base/random.ts'
 import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from './acl.ts'
 import { Acls } from './acls.ts'
 import { Authorizer, type Principal } from './authorizer.ts'

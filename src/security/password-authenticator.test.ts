@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { Credentials, credentialFrom, ScramMechanism, saltPassword } from './credentials.ts'
 import { TooManyLoginsError } from './login-throttle.ts'
 import { findCredential, PasswordAuthenticator, parseBasicAuth } from './password-authenticator.ts'

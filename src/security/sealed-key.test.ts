@@ -1,7 +1,7 @@
 import { createDecipheriv, scryptSync } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { useInstantCrypto } from '../../test/support/fakes/instant-crypto.ts'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { KeySealer, PassphraseError } from './sealed-key.ts'
 
 const random = new SeededRandom(1)

@@ -11,6 +11,7 @@ import type { TLSSocket } from 'node:tls'
 import { expect, test } from 'vitest'
 import { readPrometheusText } from '../../test/support/checkers/prometheus-text.ts'
 import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { certificateText } from '../../test/support/fixtures/certificates.ts'
 import {
   createTopic,
@@ -21,7 +22,6 @@ import {
 import { type LogFields, type Logger, silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
-import { SeededRandom } from '../base/random.ts'
 import { createBroker } from '../index.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../security/credentials.ts'
 import { allSettings, closedPorts } from '../services/catalogue.ts'

@@ -13,6 +13,7 @@ import {
   politeClients,
 } from '../../test/support/clients/export-fuzz.ts'
 import { marked } from '../../test/support/clients/nfs-client.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import {
   createFileSystem,
   createVolume,
@@ -23,7 +24,6 @@ import {
 import { casesByEffort } from '../../test/support/harness/effort.ts'
 import { seed } from '../../test/support/harness/seeds.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
-import { SeededRandom } from '../base/random.ts'
 
 const ROUNDS = casesByEffort({ quick: 10, ci: 100, long: 3_000 })
 const FAIR_EVENTS = ['client-dropped', 'mount-refused', 'volume-refused', 'volume-fenced']
@@ -56,7 +56,9 @@ function play(attack: (ports: ExportPorts, check: () => Promise<void>) => Promis
       expect(lines.filter(({ event }) => !FAIR_EVENTS.includes(String(event))).slice(0, 5)).toEqual([])
       expect(heldMemory(await cluster.brokers.get(1)!.metrics())).toEqual([])
       expect(
-        cluster.simulation.network.remotesOf('broker-1').filter(({ host }) => host === '10.0.0.6'),
+        [...cluster.simulation.network.host('broker-1').connections].filter(
+          ({ remote }) => remote.host === '10.0.0.6',
+        ),
       ).toEqual([])
     },
     { logger, settings },

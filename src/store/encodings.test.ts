@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../base/random.ts'
+import { SeededRandom } from '../../test/support/fakes/seeded-random.ts'
 import { bytes, type Encoding, json, number, text, tuple } from './encodings.ts'
 import { openStoreInMemory } from './open.ts'
 import { asBuffer } from './store-view.ts'

@@ -10,8 +10,8 @@
  */
 
 import { currentBuild } from '../../scripts/current-build.mjs'
-import { SeededRandom } from '../../src/base/random.ts'
 import { findDefects } from '../support/checkers/log-defects.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { startSuite } from '../support/harness/suite.ts'
 import { AttackRunner, shown } from './attack.ts'
 import { amounts, createAndDeleteGroups, openSessions } from './attacks/amounts.ts'

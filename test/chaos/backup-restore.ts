@@ -7,7 +7,6 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BackupWitness } from '../support/checkers/backup-witness.ts'
 import { withClient } from '../support/clients/rotating-client.ts'
-import { brokerNode } from '../support/harness/broker.ts'
 import { type Cluster, host, killAll, startAll } from '../support/harness/cluster/cluster.ts'
 import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import type { Draw } from '../support/harness/draw.ts'
@@ -51,7 +50,7 @@ export async function backUpAndRestore(options: RestoreOptions): Promise<boolean
 
 async function play({ nodes }: Cluster, options: RestoreOptions): Promise<string[]> {
   const { draw, folder, restores, command = checkoutCommand } = options
-  const run = (...args: string[]) => runOrThrow(brokerNode(), [command, ...args], { timeoutMs: 120_000 })
+  const run = (...args: string[]) => runOrThrow(process.execPath, [command, ...args], { timeoutMs: 120_000 })
   const first = draw(nodes.length)
   const [node, other] = [nodes[first]!, nodes[(first + 1) % nodes.length]!]
   const backup = join(folder, 'backup')

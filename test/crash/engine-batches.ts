@@ -7,10 +7,10 @@
  */
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
-import { SeededRandom } from '../../src/base/random.ts'
 import { openBtree } from '../../src/storage/btree/btree.ts'
 import type { EngineOperation, KeyValueEngine } from '../../src/storage/engine.ts'
 import { openLsm } from '../../src/storage/lsm/lsm.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 
 export const engineKinds = ['lsm', 'btree'] as const
 export type EngineKind = (typeof engineKinds)[number]

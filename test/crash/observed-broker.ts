@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-import { type BrokerProcess, brokerNode, createBroker } from '../support/harness/broker.ts'
+import { type BrokerProcess, createBroker } from '../support/harness/broker.ts'
 import { freePort, lastLines, run } from '../support/harness/process.ts'
 
 const command = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
@@ -79,7 +79,7 @@ export class ObservedBroker {
   async check(): Promise<string[]> {
     const problems: string[] = []
     for (const root of this.#roots) {
-      const { code, stdout, stderr } = await run(brokerNode(), [command, 'check', root])
+      const { code, stdout, stderr } = await run(process.execPath, [command, 'check', root])
       if (code !== 0) problems.push(`check of ${root}: exit ${code}: ${stdout}${stderr}`)
     }
     return problems

@@ -12,7 +12,7 @@ import packageJson from '../../package.json' with { type: 'json' }
 import { writeArchive } from '../../scripts/build-archive.mjs'
 import { currentBuild } from '../../scripts/current-build.mjs'
 import { runCommand } from '../support/clients/command-line.ts'
-import { brokerNode, createBroker } from '../support/harness/broker.ts'
+import { createBroker } from '../support/harness/broker.ts'
 import { freePort, freePorts, launch, run, until } from '../support/harness/process.ts'
 import { root } from '../support/harness/source-files.ts'
 
@@ -195,7 +195,7 @@ describe.skipIf(process.platform === 'win32')('a running broker', () => {
     ]
     const off = ['kv', 'schemas'].flatMap(name => ['--set', `loggerhead.${name}.listeners=`])
     const supervisor = launch(
-      brokerNode(),
+      process.execPath,
       [join(folder, 'bin/loggerhead.js'), 'start', ...flags, ...off],
       logFile,
     )
@@ -271,7 +271,7 @@ test('the command refuses to start from an incomplete installation', async () =>
   const folder = install(newFolder())
   remove(archiveIn(folder))
   expect(
-    await run(brokerNode(), [join(folder, 'bin/loggerhead.js'), 'start'], { cwd: folder }),
+    await run(process.execPath, [join(folder, 'bin/loggerhead.js'), 'start'], { cwd: folder }),
   ).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/is incomplete: .*\nReinstall the package/),

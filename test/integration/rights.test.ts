@@ -3,7 +3,6 @@
  * may change, and the user must not learn any name. The broker must count each refusal.
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { rightOf } from '../../src/broker/requests/rights.ts'
 import type { EmbeddedBroker } from '../../src/index.ts'
@@ -18,6 +17,7 @@ import { type FieldKind, ZERO_UUID } from '../../src/protocol/schema.ts'
 import { ResourceType } from '../../src/security/acl.ts'
 import { gaugeOf } from '../support/checkers/limit-hits.ts'
 import type { RawClient } from '../support/clients/raw-client.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { type LiveBroker, startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
 import { groupNames, PlausibleValues, topicNames } from '../support/fixtures/plausible-values.ts'
 import { type Form, formOf, framed } from '../support/fixtures/wire-form.ts'

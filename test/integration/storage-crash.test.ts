@@ -10,7 +10,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { type Crash, LogWorld } from '../support/fixtures/log-world.ts'
 import { casesByEffort } from '../support/harness/effort.ts'
 import { step } from '../support/harness/log-steps.ts'

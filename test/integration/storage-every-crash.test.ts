@@ -3,7 +3,7 @@
  * it makes. Each time, a simulated crash stops the script just before this change.
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { type Crash, LogWorld } from '../support/fixtures/log-world.ts'
 import { CASE_STEP } from '../support/harness/effort.ts'
 

@@ -2,7 +2,6 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import { Compression, type CompressionName, compress } from '../../src/protocol/compression.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
@@ -12,6 +11,7 @@ import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
 import { hitsOf } from '../support/checkers/limit-hits.ts'
 import { writeMetrics } from '../support/clients/otlp-writer.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const MIB = 1 << 20

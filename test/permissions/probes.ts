@@ -6,7 +6,6 @@
 
 import * as v from 'valibot'
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
-import { SeededRandom } from '../../src/base/random.ts'
 import { protobufToJson } from '../../src/protocol/protobuf/json-message.ts'
 import { encodeMessage, type ProtobufFields } from '../../src/protocol/protobuf/protobuf-message.ts'
 import type { ApiRoute } from '../../src/services/api/route.ts'
@@ -23,6 +22,7 @@ import { NbdCommand, uint } from '../../src/services/volumes/nbd/protocol.ts'
 import { NbdClient } from '../support/clients/nbd-client.ts'
 import { NfsClient, type ProcedureName } from '../support/clients/nfs-client.ts'
 import type { SentHeaders } from '../support/clients/port-client.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { NAME } from './contents.ts'
 import type { Target, Visitor } from './target.ts'
 

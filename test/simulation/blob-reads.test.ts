@@ -4,7 +4,6 @@
  * @module-tag system
  */
 import { afterEach, expect, test, vi } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import { BlobIndex } from '../../src/blob-log/blob-index.ts'
 import type { BlobMachine } from '../../src/blob-log/blob-log.ts'
 import { RecordCursor } from '../../src/protocol/record-cursor.ts'
@@ -12,6 +11,7 @@ import { readMemoryBytesOf } from '../../src/services/exports/blocks.ts'
 import { volumes } from '../../src/services/volumes/definition.ts'
 import { blockKey, blockOfKey } from '../../src/services/volumes/state/versions.ts'
 import { FileHandles } from '../../src/storage/file-handles.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const BLOCK = 4_096

@@ -4,10 +4,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../src/base/random.ts'
 import type { BlobLog, BlobMachine, BlobTransaction, BlobView } from '../../src/blob-log/blob-log.ts'
 import { hasLetter, letterRange } from '../../src/blob-log/records.ts'
 import { volumes } from '../../src/services/volumes/definition.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 /** A value repeats its key, and has this size. Null deletes it. */

@@ -7,13 +7,14 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { pick, SeededRandom } from '../../src/base/random.ts'
+import { pick } from '../../src/base/random.ts'
 import { isReassigning, nodesOf } from '../../src/cluster/metadata/metadata-image.ts'
 import type { Replica } from '../../src/cluster/replica/replica.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { AlterReplicaLogDirs } from '../../src/protocol/messages/alter-replica-log-dirs.ts'
 import { ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { entriesOf } from '../support/checkers/replica-contents.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { byEffort } from '../support/harness/effort.ts'
 import { forEachSeed } from '../support/harness/seeds.ts'

@@ -5,7 +5,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { type Random, SeededRandom } from '../../src/base/random.ts'
+import type { Random } from '../../src/base/random.ts'
 import {
   isLinearizable,
   type Operation,
@@ -13,6 +13,7 @@ import {
   withoutTrace,
 } from '../support/checkers/linearizability.ts'
 import { judgeByPorcupine } from '../support/checkers/porcupine/porcupine.ts'
+import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { goMissing } from '../support/harness/go.ts'
 import { seed } from '../support/harness/seeds.ts'
 import { ClusterRun } from './cluster-run.ts'

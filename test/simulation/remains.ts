@@ -37,7 +37,7 @@ export async function remainsOf({ host, broker }: ClusterNode, network: MemoryNe
   const files = Array.from(host.disk.openFiles, ({ path }) => path)
   const areThere = await Promise.all(files.map(path => host.disk.exists(path)))
   return {
-    remotes: network.remotesOf(host.name).map(remote => remote.host),
+    remotes: Array.from(network.host(host.name).connections, ({ remote }) => remote.host),
     files,
     deletedFiles: files.filter((_, index) => !areThere[index]),
     timers: host.clock.timers,

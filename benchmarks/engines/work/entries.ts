@@ -2,7 +2,7 @@
  * The entries of all workloads: keys of 16 digits, and values of 100 random bytes. Keys that exist are even
  * numbers. Every odd number is an absent key between two existing ones.
  */
-import { SeededRandom } from '../../../src/base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 
 const KEY_BYTES = 16
 const VALUE_BYTES = 100

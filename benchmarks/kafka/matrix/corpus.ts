@@ -1,7 +1,7 @@
 /** Generates the events that every client sends: orders in JSON, which compress like real ones. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { SeededRandom } from '../../../src/base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 
 /** So much that no batch has an event twice. */
 const CORPUS_BYTES = 14e6

@@ -2,7 +2,7 @@
  * Measures what puts, transfers and idle regions cost. While CPU time is charged, each simulated broker has
  * one core. The sides of a comparison take turns, each time in a new cluster.
  */
-import { SeededRandom } from '../../../src/base/random.ts'
+
 import {
   CompareTarget,
   RangeRequest,
@@ -11,6 +11,7 @@ import {
   TxnResponse,
 } from '../../../src/kv/messages.ts'
 import { callStore } from '../../../test/support/clients/store-calls.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { type Finding, median } from '../../finding.ts'
 import type { RegionRow, Sizes } from './rows.ts'
 import { keyOf, SplitStore, times } from './split-store.ts'

@@ -1,7 +1,8 @@
 /** Measures how long clients wait, in simulated time: during a split, after a kill, and for a watch. */
-import { SeededRandom } from '../../../src/base/random.ts'
+
 import { PutRequest, RequestOp } from '../../../src/kv/messages.ts'
 import { completeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import type { Finding } from '../../finding.ts'
 import type { RegionRow } from './rows.ts'
 import { keyOf, SplitStore, times } from './split-store.ts'

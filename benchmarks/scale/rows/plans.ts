@@ -1,8 +1,9 @@
 /** Measures the plans of the balancer. They need no brokers, so the plan runs alone. */
-import { SeededRandom } from '../../../src/base/random.ts'
+
 import { plan } from '../../../src/cluster/balance/plan.ts'
 import type { LayoutBroker, PlacedPartition } from '../../../src/cluster/balance/replica-layout.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { figure, type Row, type Scenario } from '../scenario.ts'
 
 const PARTITIONS_PER_TOPIC = 100

@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process'
 import { createPublicKey, hash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { newPrivateKey, selfSigned, signingRequestFor } from './certificate-authority.ts'
 
 const random = new SeededRandom(1)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { murmur3 } from '../murmur3.ts'
-import { SeededRandom } from '../random.ts'
 import { EMPTY_SKETCH, HyperLogLog } from './hyper-log-log.ts'
 
 function sketchOf(values: Iterable<string>): HyperLogLog {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { LongKeyMap } from './long-key-map.ts'
 
 const KEYS = ['', 'a', 'b', '\ud800', '\ud801'].flatMap(end => [end, end.padStart(16_384, 'x')])

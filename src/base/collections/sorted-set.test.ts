@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../random.ts'
 import { SortedSet } from './sorted-set.ts'
 
 test('has the texts that were added and not deleted, in their order', () => {

@@ -15,10 +15,10 @@ import {
   Http2Error,
   numberFrame,
 } from '../../../test/support/clients/http2/http2-frames.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
 import { nextTurn } from '../clock.ts'
 import type { HttpHandler } from '../http/http.ts'
-import { SeededRandom } from '../random.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod, type RpcStream } from '../rpc.ts'
 import { STALL_CHECK_MS } from '../stall-monitor.ts'
 import { frameMessage } from './grpc-messages.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { type Disk, readIfExists, readWhole, replaceFile } from '../disk.ts'
-import { SeededRandom } from '../random.ts'
 import { DeadDiskError, MemoryDisk, type PowerCut } from './memory-disk.ts'
 
 const text = (value: string) => [Buffer.from(value)]

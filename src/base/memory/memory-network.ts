@@ -41,7 +41,7 @@ export class MemoryNetwork {
   }
 
   /** Returns the network as a host sees it. If a clock is given, the host uses it from now on. */
-  host(name: string, clock?: Clock): Network {
+  host(name: string, clock?: Clock): MemoryHost {
     const host = this.#hostOf(name)
     if (clock) host.clock = clock
     return host
@@ -83,11 +83,6 @@ export class MemoryNetwork {
     host.fail()
     // The clock of the failed host may have stopped. But other hosts must still learn that nobody listens.
     host.clock = this.#options.clock
-  }
-
-  /** Returns the other ends of all connections of a host. */
-  remotesOf(name: string): Address[] {
-    return Array.from(this.#hostOf(name).connections, ({ remote }) => remote)
   }
 
   #hostOf(name: string): MemoryHost {

@@ -1,6 +1,6 @@
 /** Contains the tests that every implementation of `ObjectStore` must pass. */
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { listPages, type ObjectStore } from './object-store.ts'
 import { probeObjectStore } from './probe-object-store.ts'
 

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest'
 import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { type LiveBroker, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { bareContext } from '../../../test/support/fakes/bare-context.ts'
 import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   createTopic,
   fetchAll,
@@ -13,7 +14,6 @@ import { invariant } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { decode } from '../../protocol/codec.ts'
 import { encodeRequest } from '../../protocol/header.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

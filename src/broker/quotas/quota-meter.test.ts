@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { RateMeter } from './quota-meter.ts'
 
 const WINDOWS = { count: 11, ms: 1_000 }

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import type { Connection } from '../../base/network.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { Peers } from '../../cluster/links/peers.ts'
 import { Tunnels } from './tunnels.ts'
 

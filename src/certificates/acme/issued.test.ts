@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { makeCertificate } from '../../base/certificates/certificate.ts'
 import { CertificateAuthority, newPrivateKey } from '../../base/certificates/certificate-authority.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { renewalIdOf, validateChain, validityOf } from './issued.ts'
 
 const HOUR = 3_600_000

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { areFree, freePorts } from './free-ports.ts'
 
 const events = { data() {}, drain() {}, close() {} }

@@ -1,6 +1,6 @@
 /** Tests the plans for partitions, also with random clusters. A failure names its seed. */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { placeReplicas } from '../controller/placement.ts'
 import { type BalanceGoal, plan, planAtOnce } from './plan.ts'
 import type { LayoutBroker, PlacedPartition } from './replica-layout.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { type PlaceableBroker, placeReplicas } from './placement.ts'
 
 const broker = (nodeId: number, rack: string | null = null, isAlive = true): PlaceableBroker => {

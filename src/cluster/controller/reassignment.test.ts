@@ -1,6 +1,6 @@
 /** Replaces the replicas of partitions at random, and checks the rules for each step. */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata-image.ts'
 import { newPartition, type PartitionImage, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { replicaIdOf } from '../replica/replica-id.ts'

@@ -4,8 +4,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seedsOf } from '../../../test/support/harness/seeds.ts'
-import { type Random, SeededRandom } from '../../base/random.ts'
+import type { Random } from '../../base/random.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { reassign } from '../controller/reassignment.ts'
 import { LeaderTable } from '../links/leader-table.ts'

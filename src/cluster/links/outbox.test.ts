@@ -3,9 +3,9 @@
  */
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { Fragmenter, Reassembly } from './fragments.ts'
 import { Outbox, SMALL_FRAME_BYTES, WAITING_BYTES_MAX } from './outbox.ts'
 import { encodeFrame, FrameKind, openFrame, type PeerFrame, SIZE_BYTES } from './peer-frame.ts'

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { pause } from '../../base/clock.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { openFrame } from './peer-frame.ts'
 import { RpcTransport } from './rpc-transport.ts'
 

@@ -6,6 +6,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { batchOfHeaders, countWalkedItems } from '../../../test/support/fixtures/dense-batches.ts'
 import {
   compressedZstdBlock,
@@ -15,7 +16,6 @@ import {
   rawZstdBlock,
   zstdFrameOf,
 } from '../../../test/support/fixtures/zstd-blocks.ts'
-import { SeededRandom } from '../../base/random.ts'
 import {
   Compression,
   type CompressionName,

@@ -3,11 +3,11 @@
  */
 import { expect, test } from 'vitest'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { createTopic, move, type OneNode, openOneNode } from '../../../test/support/fixtures/one-node.ts'
 import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'

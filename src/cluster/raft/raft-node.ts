@@ -208,11 +208,6 @@ export class RaftNode {
     return this.#takeOutput()
   }
 
-  /** Resigns unless a majority has answered this heartbeat round or a newer one (dissertation §6.2). */
-  checkQuorum(round: number): RaftOutput | null {
-    return this.majorityRound < round ? this.resign() : null
-  }
-
   /**
    * Hands leadership to a voter as soon as that holds the whole log. The caller appends nothing until then.
    * If the voter is this replica, it goes on leading, and an earlier call has no effect any more.

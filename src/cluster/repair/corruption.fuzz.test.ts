@@ -6,6 +6,7 @@
  */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   compactTo,
   DamagedPartition,
@@ -16,7 +17,7 @@ import { SimulatedCluster } from '../../../test/support/fixtures/simulated-clust
 import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { pick, type Random, SeededRandom } from '../../base/random.ts'
+import { pick, type Random } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata-image.ts'
 import { nodeOf } from '../replica/replica-id.ts'

@@ -2,11 +2,11 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { createTopic, move, openOneNode } from '../../../test/support/fixtures/one-node.ts'
 import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/fixtures/restored-metadata.ts'
 import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 
 const HISTORIES = casesByEffort({ quick: 2, ci: 40, long: 1_000 })
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { frameOf } from '../../../test/support/harness/simulation/gossip-faults.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { LeaderTable } from '../links/leader-table.ts'
 import { LeaderClaims as LeadersMessage } from '../links/peer-messages.ts'

@@ -3,9 +3,9 @@
  */
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { pause } from '../../base/clock.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'

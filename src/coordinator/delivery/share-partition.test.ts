@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { DeliveryScript } from '../../../test/support/harness/delivery-script.ts'
 import { byEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { describeTranscripts } from '../../../test/support/harness/transcript.ts'
 import { assert } from '../../base/assert.ts'
-import { SeededRandom } from '../../base/random.ts'
 import type { AcknowledgeType } from './acknowledgements.ts'
 
 describe('a share partition', () => {

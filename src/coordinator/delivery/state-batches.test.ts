@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { byEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { isFinished, mergeStateBatches, type StateBatch } from './state-batches.ts'
 
 const batch = (firstOffset: number, lastOffset: number, deliveryState: number, deliveryCount: number) => ({

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { BoltFile } from './bolt-reader.ts'
 import { type NewBucket, planBolt, sizeOfFile, writeBolt } from './bolt-writer.ts'
 

@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import type { File } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { EngineEntry } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'

@@ -3,7 +3,7 @@
  */
 
 import { describe, expect, test, vi } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { collectMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { isInSpan, type KvSpan } from './keys.ts'
 import { SpanIndex } from './span-index.ts'
 

@@ -3,8 +3,8 @@
  */
 import { describe, expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { isInSpan, type KvSpan, spanOf } from '../mvcc/keys.ts'
 import { type WatchChanges, Watcher } from './watcher.ts'
 import { Watches } from './watches.ts'

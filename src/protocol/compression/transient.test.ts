@@ -1,7 +1,7 @@
 /** Compares `decompressTransient` with the libraries, which read the same batches after they are stored. */
 import { createRequire } from 'node:module'
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   Compression,
   compress,

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   EXACT_STREAM,
   huffmanBlock,
   ONE_BIT_TREE,
   zstdFrameOf,
 } from '../../../test/support/fixtures/zstd-blocks.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { Compression, compress, decompress, requirePortable } from '../compression.ts'
 import { checkZstdBlocks } from './zstd.ts'
 

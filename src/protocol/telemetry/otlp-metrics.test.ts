@@ -3,8 +3,8 @@
  */
 import { expect, test } from 'vitest'
 import { part, writeMetrics } from '../../../test/support/clients/otlp-writer.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { DecodeError } from '../reader.ts'
 import { readMetricPoints } from './otlp-metrics.ts'
 

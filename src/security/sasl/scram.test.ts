@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { Credentials, credentialFrom, ScramMechanism, saltPassword } from '../credentials.ts'
 import { hash, hmac } from '../hashes.ts'
 import { LoginError } from './mechanism.ts'

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { PendingPages } from './freelist.ts'
 
 test(`returns pending pages in order, and none too early (LOGGERHEAD_SEED=${seed})`, () => {

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { BtreeCell } from './cell.ts'
 import { BtreePage } from './page.ts'
 

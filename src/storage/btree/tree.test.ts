@@ -4,12 +4,12 @@
 
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { byEffort } from '../../../test/support/harness/effort.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { readWhole } from '../../base/disk.ts'
 import { textsOf } from '../../base/dump-line.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { put, SortedModel, texts } from '../engine/engine.contract.ts'
 import type { EngineOperation } from '../engine.ts'
 import { openBtree } from './btree.ts'

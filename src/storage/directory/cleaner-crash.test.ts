@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   append,
   linesOf,
@@ -11,7 +12,6 @@ import {
 import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { PowerCut } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { LogCleaner } from './log-cleaner.ts'
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
 import { type Disk, LockedError, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { writeCheckpoint } from './checkpoint.ts'
 import {
   DataFolderError,

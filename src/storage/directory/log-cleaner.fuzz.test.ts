@@ -6,6 +6,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   type KeyedRecord,
   type OneLog,
@@ -18,7 +19,6 @@ import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import type { CompressionName } from '../../protocol/compression.ts'
 import { type BatchRecord, buildBatch } from '../../protocol/record.ts'

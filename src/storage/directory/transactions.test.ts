@@ -4,6 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import {
   append,
@@ -20,7 +21,6 @@ import {
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'

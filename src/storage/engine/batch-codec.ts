@@ -1,5 +1,5 @@
 /**
- * Encodes batches for the write-ahead log, and decodes them.
+ * Encodes batches for the write-ahead log. Each engine reads them in place.
  *
  * ```txt
  * operation = kind (1 byte), length (varint), first part, length (varint), second part
@@ -13,7 +13,6 @@
  * An encoded batch consists of its operations, one after another. `docs/formats/wal.md` describes the log
  * that stores the batches.
  */
-import { CorruptionError } from '../../base/disk.ts'
 import type { EngineOperation } from '../engine.ts'
 import { writeVarint } from '../varint.ts'
 
@@ -51,26 +50,6 @@ export function writeBatch(batch: readonly EngineOperation[], bytes: Buffer, sta
   return at
 }
 
-/**
- * Returns the operations of an encoded batch. Their keys and values are parts of `bytes`, not copies. Throws
- * a `CorruptionError` if the batch is damaged; `source` names the batch in this error.
- */
-export function decodeBatch(bytes: Buffer, source: string): EngineOperation[] {
-  const batch: EngineOperation[] = []
-  const cursor = { at: 0 }
-  while (cursor.at < bytes.length) {
-    const start = cursor.at
-    const kind = bytes[cursor.at++]
-    const first = readPart(bytes, cursor, source)
-    const second = readPart(bytes, cursor, source)
-    if (kind === PUT) batch.push({ type: 'put', key: first, value: second })
-    else if (kind === DELETE) batch.push({ type: 'delete', key: first })
-    else if (kind === DELETE_RANGE) batch.push({ type: 'deleteRange', from: first, to: second })
-    else throw new CorruptionError(source, start, `there is no operation of kind ${kind}`)
-  }
-  return batch
-}
-
 function writeOperation(bytes: Buffer, start: number, kind: number, first: Buffer, second: Buffer): number {
   bytes[start] = kind
   const at = writePart(bytes, writeVarint(bytes, start + 1, first.length), first)
@@ -83,28 +62,4 @@ function writePart(bytes: Buffer, at: number, part: Buffer): number {
   if (length > 32) bytes.set(part, at)
   else for (let i = 0; i < length; i++) bytes[at + i] = part[i]!
   return at + length
-}
-
-function readPart(bytes: Buffer, cursor: { at: number }, source: string): Buffer {
-  const start = cursor.at
-  const length = readVarint(bytes, cursor)
-  const end = cursor.at + length
-  if (!(end <= bytes.length)) throw new CorruptionError(source, start, 'an operation is truncated')
-  const part = bytes.subarray(cursor.at, end)
-  cursor.at = end
-  return part
-}
-
-/**
- * Reads a varint. Returns NaN if the varint is cut off or too long, which `VarintReader` would not notice.
- */
-function readVarint(bytes: Buffer, cursor: { at: number }): number {
-  let value = 0
-  for (let i = 0, factor = 1; i < VARINT_BYTES_MAX; i++, factor *= 128) {
-    const byte = bytes[cursor.at++]
-    if (byte === undefined) return Number.NaN
-    value += (byte & 0x7f) * factor
-    if (byte < 0x80) return value
-  }
-  return Number.NaN
 }

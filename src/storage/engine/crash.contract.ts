@@ -7,10 +7,10 @@
  */
 import { describe, expect, test } from 'vitest'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/checkers/engine-history.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { named, testFaults } from './fault.contract.ts'
 
 const STATES = casesByEffort({ quick: 200, ci: 5_000, long: 10_000 })

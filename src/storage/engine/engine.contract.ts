@@ -6,10 +6,10 @@
  */
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import {
   type EngineEntry,
   type EngineOperation,

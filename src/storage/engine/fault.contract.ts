@@ -6,10 +6,10 @@
  */
 import { expect, test } from 'vitest'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/checkers/engine-history.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { byEffort, CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { type DiskFaultRule, MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { EngineFailedError } from '../engine.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
 import { put } from './engine.contract.ts'

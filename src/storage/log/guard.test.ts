@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { textsOf } from '../../base/dump-line.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { describeGuard, GUARD_BLOCK_BYTES, GuardBuilder, SegmentGuard } from './guard.ts'
 
 const random = new SeededRandom(7)

@@ -4,10 +4,10 @@
 
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
 import { textsOf } from '../../base/dump-line.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { put, texts } from '../engine/engine.contract.ts'
 import { EngineFailedError, type KeyValueEngine } from '../engine.ts'
 import { checkLsm } from './check.ts'

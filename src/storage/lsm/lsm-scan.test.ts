@@ -3,9 +3,9 @@
  */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../engine/memory-engine.ts'
 import type { EngineOperation, EngineScan, KeyValueEngine } from '../engine.ts'
 import { openLsm } from './lsm.ts'

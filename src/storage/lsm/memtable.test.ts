@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../base/random.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { put, putText } from '../engine/engine.contract.ts'
 import type { EngineOperation } from '../engine.ts'
 import { Arena } from './arena.ts'

@@ -7,10 +7,10 @@
  */
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { openWal, type Wal } from './wal.ts'
 
 const FOLDER = '/data/wal'

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   CompactedArchive,
   type Entry,
@@ -7,7 +8,6 @@ import {
 import { byEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { ObjectStoreError } from '../../base/objects/object-store.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { baseOffsetOf, batchPositions } from '../../protocol/record-batch.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'

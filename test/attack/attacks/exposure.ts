@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { DescribeConfigs } from '../../../src/protocol/messages/describe-configs.ts'
-import { brokerNode } from '../../support/harness/broker.ts'
 import { launch, run, until } from '../../support/harness/process.ts'
 import { listFiles } from '../../support/harness/source-files.ts'
 import type { Attack } from '../attack.ts'
@@ -58,7 +57,7 @@ async function secrets(target: Target): Promise<string[]> {
     'config',
     ...settings.flatMap(each => ['--set', each]),
   ]
-  const shown = await run(brokerNode(), command)
+  const shown = await run(process.execPath, command)
   places.set('loggerhead config', shown.stdout + shown.stderr)
   const problems: string[] = []
   for (const [place, text] of places) {
@@ -79,7 +78,7 @@ export async function defaultListeners(): Promise<string[] | undefined> {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-attack-'))
   const logFile = join(folder, 'log')
   const command = [join(repository, 'bin/loggerhead.js'), 'start', '--data', join(folder, 'data')]
-  const broker = launch(brokerNode(), command, logFile)
+  const broker = launch(process.execPath, command, logFile)
   try {
     await until('the line that says ready', () => readFileSync(logFile, 'utf8').includes('"event":"ready"'))
     const addresses = listeningAddresses(broker.pid)

@@ -13,7 +13,6 @@ import { Producer } from '../../../src/client/producer.ts'
 import { createTopics, waitForMetadata } from '../../../src/client/topics.ts'
 import { itemsIn, resolveTransactions } from '../../support/checkers/transaction-log.ts'
 import { withClient } from '../../support/clients/rotating-client.ts'
-import { brokerNode } from '../../support/harness/broker.ts'
 import { type Cluster, type ClusterNode, host, startAll } from '../../support/harness/cluster/cluster.ts'
 import type { Draw } from '../../support/harness/draw.ts'
 import { type Launched, launchLines, sleep, until } from '../../support/harness/process.ts'
@@ -105,7 +104,7 @@ export class ExactCopy {
     const logFile = join(this.#options.folder, `${group}.log`)
     const protocol = this.#copiers++ % 2 === 0 ? 'new' : 'old'
     const args = [program, nodes, group, group, from, to, protocol]
-    const copier = launchLines(brokerNode(), args, logFile, () => {
+    const copier = launchLines(process.execPath, args, logFile, () => {
       this.#committed++
     })
     this.#copier = copier

@@ -5,11 +5,11 @@
  */
 
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { KvStatus } from '../../../src/kv/errors.ts'
 import { RegionChanger } from '../../support/clients/region-changer.ts'
 import { StoreConnection } from '../../support/clients/store-connection.ts'
+import { SeededRandom } from '../../support/fakes/seeded-random.ts'
 import type { Draw } from '../../support/harness/draw.ts'
 import { sleep, until } from '../../support/harness/process.ts'
 import { type KvHistory, KvRecorder } from '../../workloads/kv/history.ts'

@@ -1,8 +1,9 @@
 /** Derives the hostile forms of a request from its schema. A new API or field needs no edit here. */
-import { SeededRandom } from '../../../src/base/random.ts'
+
 import type { KafkaHandler } from '../../../src/broker/dispatch/handler.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import type { AnyField } from '../../../src/protocol/schema.ts'
+import { SeededRandom } from '../../support/fakes/seeded-random.ts'
 import { WholeValues } from '../../support/fixtures/plausible-values.ts'
 import { formOf, framed, number, varint, withSite } from '../../support/fixtures/wire-form.ts'
 import { degenerateStrings } from '../suite.ts'

@@ -6,9 +6,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { type Random, SeededRandom } from '../../../src/base/random.ts'
+import type { Random } from '../../../src/base/random.ts'
 import { KvError } from '../../../src/kv/errors.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
+import { SeededRandom } from '../../support/fakes/seeded-random.ts'
 import { SimulatedCluster } from '../../support/fixtures/simulated-cluster.ts'
 import { byEffort } from '../../support/harness/effort.ts'
 import { seedsOf } from '../../support/harness/seeds.ts'

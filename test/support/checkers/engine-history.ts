@@ -7,9 +7,9 @@
  */
 import { expect } from 'vitest'
 import type { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
-import type { SeededRandom } from '../../../src/base/random.ts'
 import { put, SortedModel, texts } from '../../../src/storage/engine/engine.contract.ts'
 import { EngineFailedError, type EngineOperation, type KeyValueEngine } from '../../../src/storage/engine.ts'
+import type { SeededRandom } from '../fakes/seeded-random.ts'
 
 export type OpenEngine = (disk: MemoryDisk) => Promise<KeyValueEngine>
 

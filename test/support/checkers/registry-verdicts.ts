@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { type Random, SeededRandom } from '../../../src/base/random.ts'
+import type { Random } from '../../../src/base/random.ts'
 import {
   type Schema,
   SchemaBudget,
@@ -21,6 +21,7 @@ import {
   type SchemaStrictness,
   type SchemaType,
 } from '../../../src/schemas/format.ts'
+import { SeededRandom } from '../fakes/seeded-random.ts'
 import { byEffort } from '../harness/effort.ts'
 
 /** A schema as a client sends it. It refers to all its dependencies, and each of them to those before it. */

@@ -1,4 +1,3 @@
-import { SeededRandom } from '../../../src/base/random.ts'
 import { RetentionClock } from '../../../src/base/retention-clock.ts'
 import type { CoordinatorLog } from '../../../src/coordinator/coordinator-log.ts'
 import { GroupCoordinator } from '../../../src/coordinator/group-coordinator.ts'
@@ -7,6 +6,7 @@ import type { ShareStateCalls } from '../../../src/coordinator/groups/share/shar
 import type { StateEngine } from '../../../src/storage/state/state-engine.ts'
 import { ManualClock } from '../fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../fakes/memory-coordinator-log.ts'
+import { SeededRandom } from '../fakes/seeded-random.ts'
 import { openStateEngine } from '../fakes/state-engine.ts'
 import { strictTasks } from '../fakes/strict-tasks.ts'
 import { TestTopics } from '../fakes/test-topics.ts'

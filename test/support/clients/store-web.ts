@@ -1,6 +1,5 @@
 import type { HttpResponse } from '../../../src/base/http/http.ts'
 import { silentLogger } from '../../../src/base/logger.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { KvAuthorizer } from '../../../src/kv/access/kv-authorizer.ts'
 import { RegionReplica } from '../../../src/kv/replica/region-replica.ts'
 import { AuditLog } from '../../../src/security/audit-log.ts'
@@ -13,6 +12,7 @@ import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from '../fakes/manual-clock.ts'
 import { storeOf } from '../fakes/memory-region.ts'
 import { MemoryRegionLog } from '../fakes/memory-region-log.ts'
+import { SeededRandom } from '../fakes/seeded-random.ts'
 import { MemoryAccounts } from '../fakes/store-accounts.ts'
 
 interface Sent {

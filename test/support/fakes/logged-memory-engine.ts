@@ -3,22 +3,22 @@
  * fulfils the contract for durable engines.
  */
 import type { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
-import { decodeBatch, encodeBatch } from '../../../src/storage/engine/batch-codec.ts'
+import { encodeBatch } from '../../../src/storage/engine/batch-codec.ts'
 import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { EngineFailedError, type EngineOperation, type KeyValueEngine } from '../../../src/storage/engine.ts'
 import { openWal, WalFailedError } from '../../../src/storage/wal/wal.ts'
+import { decodeBatch } from './decode-batch.ts'
 import { ManualClock } from './manual-clock.ts'
 
 export async function openLoggedMemoryEngine(disk: MemoryDisk, folder = '/engine'): Promise<KeyValueEngine> {
   const memory = openMemoryEngine()
   const replayed: EngineOperation[][] = []
-  const replay = (sequence: number, bytes: Buffer) =>
-    replayed.push(decodeBatch(Buffer.from(bytes), `entry ${sequence}`))
+  const replay = (_: number, bytes: Buffer) => replayed.push(decodeBatch(Buffer.from(bytes)))
   const { wal, checkpoint } = await openWal(
     { disk, clock: new ManualClock(), folder, segmentBytes: 4_096 },
     replay,
   )
-  if (checkpoint) await memory.write(decodeBatch(checkpoint.state, 'checkpoint'))
+  if (checkpoint) await memory.write(decodeBatch(checkpoint.state))
   for (const batch of replayed) await memory.write(batch)
 
   const takeCheckpoint = async () => {
@@ -32,7 +32,7 @@ export async function openLoggedMemoryEngine(disk: MemoryDisk, folder = '/engine
     async write(batch, options) {
       const bytes = encodeBatch(batch)
       const sequence = await wal.append([bytes], options).catch(failed)
-      await memory.write(decodeBatch(bytes, 'the batch'))
+      await memory.write(decodeBatch(bytes))
       // A failed checkpoint does no harm, because the write-ahead log still contains the batches.
       if (sequence % 23 === 22) await takeCheckpoint().catch(() => {})
     },

@@ -1,6 +1,5 @@
 /** One partition's objects in a store in memory, for tests of the plans without a broker. */
 
-import { SeededRandom } from '../../../src/base/random.ts'
 import { SchedulingGroup } from '../../../src/base/scheduling/scheduling-group.ts'
 import { ZERO_UUID } from '../../../src/protocol/schema.ts'
 import type { Piece, RemoteManifest } from '../../../src/tiering/format/manifest.ts'
@@ -12,6 +11,7 @@ import { readPiece } from '../../../src/tiering/format/rewrite.ts'
 import { deleteDropped } from '../../../src/tiering/format/sweep.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryObjectStore } from './memory-object-store.ts'
+import { SeededRandom } from './seeded-random.ts'
 
 const ORIGIN = {
   clusterId: '',

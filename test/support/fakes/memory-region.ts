@@ -1,7 +1,6 @@
 /** A replica of the key-value store in memory, whose commands are committed at once. */
 
 import { silentLogger } from '../../../src/base/logger.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { KvError } from '../../../src/kv/errors.ts'
 import type { KvLimitValues } from '../../../src/kv/limits.ts'
 import { Regions } from '../../../src/kv/regions/regions.ts'
@@ -11,6 +10,7 @@ import { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
+import { SeededRandom } from './seeded-random.ts'
 import { storeLimits } from './store-limits.ts'
 import { strictTasks } from './strict-tasks.ts'
 

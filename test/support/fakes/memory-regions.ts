@@ -4,7 +4,6 @@
  */
 
 import { silentLogger } from '../../../src/base/logger.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { decodeCommand, type KvCommand } from '../../../src/kv/machine/command.ts'
 import { RegionRequest } from '../../../src/kv/regions/messages.ts'
 import { Regions } from '../../../src/kv/regions/regions.ts'
@@ -13,6 +12,7 @@ import { decodeStored } from '../../../src/protocol/protobuf/protobuf-message.ts
 import { ManualClock } from './manual-clock.ts'
 import { openMemoryRegion, storeOf } from './memory-region.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
+import { SeededRandom } from './seeded-random.ts'
 import { strictTasks } from './strict-tasks.ts'
 
 export interface SentRequest extends RegionRequest {

@@ -1,6 +1,5 @@
 /** The users of a key-value store without a cluster. Changes take effect at once. */
 import type { Clock } from '../../../src/base/clock.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { completeUserChanges } from '../../../src/cluster/controller/user-lifecycle.ts'
 import type { AccessChange } from '../../../src/cluster/metadata/access-records.ts'
 import { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
@@ -14,6 +13,7 @@ import {
   PasswordAuthenticator,
   parseBasicAuth,
 } from '../../../src/security/password-authenticator.ts'
+import { SeededRandom } from './seeded-random.ts'
 import { signedLoginsOn } from './signed-logins.ts'
 
 export class MemoryAccounts implements KvAccounts {

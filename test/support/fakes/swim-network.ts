@@ -2,7 +2,7 @@
  * Many members of the pure core of gossip, on a network that delays and loses messages. Time is virtual, and
  * the seed determines everything. Tests and `npm run bench -- gossip` use it.
  */
-import { type Random, SeededRandom } from '../../../src/base/random.ts'
+import type { Random } from '../../../src/base/random.ts'
 import { Swim, type SwimOutput } from '../../../src/cluster/gossip/swim.ts'
 import {
   NO_NODE,
@@ -10,6 +10,7 @@ import {
   type SwimReport,
   type SwimStatus,
 } from '../../../src/cluster/gossip/swim-message.ts'
+import { SeededRandom } from './seeded-random.ts'
 
 export const PERIOD_MS = 1_000
 /** Time advances in these steps, and a message takes one of them. */

@@ -1,10 +1,10 @@
 /** The users of a broker, for tests without one. */
 import type { Clock } from '../../../src/base/clock.ts'
-import { SeededRandom } from '../../../src/base/random.ts'
 import { Users } from '../../../src/broker/authentication/users.ts'
 import type { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
 import type { Config } from '../../../src/settings/load.ts'
 import { ManualClock } from './manual-clock.ts'
+import { SeededRandom } from './seeded-random.ts'
 
 export function usersOf(
   config: Config,

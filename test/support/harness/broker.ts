@@ -80,12 +80,6 @@ export interface BrokerProcess extends Endpoint {
 const repository = fileURLToPath(new URL('../../..', import.meta.url))
 
 /**
- * Returns the path of the Node that runs Loggerhead. The environment variable COMPAT_NODE overrides it, so
- * that the oldest supported version can be tested.
- */
-export const brokerNode = () => process.env.COMPAT_NODE || join(repository, 'node_modules/.bin/node')
-
-/**
  * Cluster id of Apache Kafka, which can be any 16 bytes in base64url. It is fixed, because a random id could
  * begin with a dash. Kafka's format tool would then read the id as an option.
  */
@@ -181,7 +175,7 @@ function loggerheadRecipe(
   // The option --data also sets `log.dirs`, so it is left out if a test sets `log.dirs` itself.
   const data = settings['log.dirs'] === undefined ? ['--data', logFolder] : []
   const args = [join(sources, 'bin/loggerhead.js'), 'start', ...flags, ...data]
-  return { command: brokerNode(), args, logFolder, startMs: 30_000 }
+  return { command: process.execPath, args, logFolder, startMs: 30_000 }
 }
 
 async function kafkaRecipe(

@@ -19,7 +19,7 @@
  *     rewind 1 2 5                 as after a late answer, replica 1 sends 2 an empty append at offset 5
  *     delete 1 5                   replica 1 deletes the records below offset 5
  *     beat 1 | read 1              a heartbeat round; a read that waits for the next one
- *     check 1                      replica 1 resigns unless a majority has answered the last heartbeat round
+ *     resign 1                     replica 1 resigns, as its broker demands once it has lost the majority
  *
  * Messages are printed as they are delivered or lost, and replicas when they have changed.
  */
@@ -144,8 +144,8 @@ export class RaftScript {
       this.#reads.push({ id: id!, round: this.#round })
       return []
     },
-    check: ([id]) => {
-      this.#replica(id).carryOut(this.#replica(id).group.checkQuorum(this.#round))
+    resign: ([id]) => {
+      this.#replica(id).carryOut(this.#replica(id).group.resign())
       return []
     },
     beat: ([id]) => this.#beat(this.#replica(id)),

@@ -11,11 +11,12 @@
  * - A read that waited for its heartbeat round sees every write that was acknowledged before the read began.
  * - Records whose deletion a majority has stored are never served again.
  */
-import { SeededRandom } from '../../../src/base/random.ts'
+
 import type { RaftNode } from '../../../src/cluster/raft/raft-node.ts'
 import type { RaftOutput } from '../../../src/cluster/raft/raft-output.ts'
 import type { ReplicaId, Voters } from '../../../src/cluster/raft/voters.ts'
 import { type Packet, Replica as RaftReplica } from '../fakes/raft-replica.ts'
+import { SeededRandom } from '../fakes/seeded-random.ts'
 
 export interface WalkCounts {
   commits: number

@@ -32,18 +32,13 @@ export interface VitestResult {
 }
 
 export interface RunOptions {
-  /** The path of Node. The default is the one that runs this process. */
-  readonly node?: string
   /** Additional environment variables. */
   readonly env?: NodeJS.ProcessEnv
 }
 
 /** Runs a program of Node in the root of the repository. Resolves with whether it has succeeded. */
-export function runNode(
-  args: readonly string[],
-  { node = process.execPath, env }: RunOptions = {},
-): Promise<boolean> {
-  const child = spawn(node, args, {
+export function runNode(args: readonly string[], { env }: RunOptions = {}): Promise<boolean> {
+  const child = spawn(process.execPath, args, {
     cwd: root,
     env: { ...process.env, ...env },
     stdio: ['ignore', 'inherit', 'inherit'],

@@ -3,8 +3,8 @@
  */
 import { expect, test } from 'vitest'
 import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
-import { SeededRandom } from '../../../base/random.ts'
 
 /** Starts a broker whose topic `mails` has three records. The group `mailer` has a dead-letter topic. */
 async function start(settings = '') {

@@ -3,10 +3,11 @@
  */
 import { expect, test } from 'vitest'
 import type { ScriptedMember } from '../../../../test/support/clients/scripted-members.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { CoordinatorScript } from '../../../../test/support/harness/coordinator-script.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
-import { pick, type Random, SeededRandom } from '../../../base/random.ts'
+import { pick, type Random } from '../../../base/random.ts'
 import { groupRecords, readRecordKey } from '../../../protocol/internal/coordinator-records.ts'
 import type { LoggedRecord } from '../../../protocol/logged-entry.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../../base/random.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { cursorOf, type DeliveryTask, positionOf } from './cursor.ts'
 import { DeliveryMachine, type DeliveryPolicy } from './delivery-machine.ts'
 

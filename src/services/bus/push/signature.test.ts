@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../../base/random.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { newWebhookSecret, WebhookSigner, webhookIdOf } from './signature.ts'
 
 test('the signature is the one in the test vector of Standard Webhooks, once for each secret', () => {

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { gaugeOf } from '../../../../test/support/checkers/limit-hits.ts'
 import { encodeCall, marked, NfsClient } from '../../../../test/support/clients/nfs-client.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import {
   createFileSystem,
   EVERYBODY,
@@ -12,7 +13,6 @@ import {
 } from '../../../../test/support/fixtures/export-fixture.ts'
 import type { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../../base/logger.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
 import { FILE_BLOCK_BYTES, FileType } from '../state/model.ts'
 

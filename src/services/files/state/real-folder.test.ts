@@ -7,10 +7,11 @@
 import * as fs from 'node:fs'
 import { expect, test } from 'vitest'
 import { MemoryFileSystem, succeeded } from '../../../../test/support/fakes/memory-file-system.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
-import { pick, SeededRandom } from '../../../base/random.ts'
+import { pick } from '../../../base/random.ts'
 import {
   FILE_BLOCK_BYTES,
   type FileCommandResult,

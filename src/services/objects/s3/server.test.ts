@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { PortClient } from '../../../../test/support/clients/port-client.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { playS3, S3_PORT } from '../../../../test/support/fixtures/s3-fixture.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import { bucketMachine } from '../state/machine.ts'
 import { signV2 } from './auth/signing.ts'
 

@@ -4,9 +4,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { casesByEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
-import { type Random, SeededRandom } from '../../../base/random.ts'
+import type { Random } from '../../../base/random.ts'
 import { decide, type RegistryCommand } from './decisions.ts'
 import { FIXED_LIMITS, REGISTRY_LIMITS, RegistryError, type RegistryLimits } from './errors.ts'
 import type { SchemaAnalyzer } from './matching.ts'

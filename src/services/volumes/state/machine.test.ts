@@ -5,10 +5,11 @@
  */
 import { expect, test } from 'vitest'
 import { MemoryBlobLog } from '../../../../test/support/fakes/memory-blob-log.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { ipPrefixOf } from '../../../base/ip-address.ts'
-import { type Random, SeededRandom } from '../../../base/random.ts'
+import type { Random } from '../../../base/random.ts'
 import { VOLUME_WRITE_BYTES_MAX } from './blocks.ts'
 import { VOLUME_BLOCK_BYTES as BLOCK } from './header.ts'
 import { volumeMachine } from './machine.ts'

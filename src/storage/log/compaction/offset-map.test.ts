@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import { OffsetMap } from './offset-map.ts'
 
 test('finds the last offset of each key, and −1 for an unknown key', () => {

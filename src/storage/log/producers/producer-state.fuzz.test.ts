@@ -3,10 +3,10 @@
  * of a simple model. The model keeps the whole log, and reads it from the beginning for each comparison.
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { batchHeader, markerBatch } from '../../../../test/support/fixtures/producer-batches.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { parseProducerSnapshot } from './producer-snapshot.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import { mergeFragments, type TombstoneFragments } from '../merging-fragments.ts'
 import { RangeTombstones, RangeTombstonesBuilder, type TombstoneFragment } from './range-tombstones.ts'
 

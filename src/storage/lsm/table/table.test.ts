@@ -2,6 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import {
   contextOn,
   entryLines,
@@ -12,7 +13,6 @@ import {
   writeTables,
 } from '../../../../test/support/fixtures/written-tables.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import type { EngineOperation } from '../../engine.ts'
 import { SsTable } from './table.ts'
 import { TableCursor } from './table-cursor.ts'

@@ -4,12 +4,12 @@
 
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { CASE_STEP } from '../../../../test/support/harness/effort.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { textsOf } from '../../../base/dump-line.ts'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../../base/random.ts'
 import { put, SortedModel, texts } from '../../engine/engine.contract.ts'
 import type { EngineOperation, KeyValueEngine } from '../../engine.ts'
 import { checkLsm } from '../check.ts'

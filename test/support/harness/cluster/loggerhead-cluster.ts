@@ -6,7 +6,6 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../broker.ts'
 import { freePort } from '../process.ts'
 import { SmallDisk } from '../small-disk.ts'
 import { type Cluster, ClusterNode, host, killAll } from './cluster.ts'
@@ -106,5 +105,5 @@ async function createNode(id: number, voters: ReadonlyMap<number, number>, optio
   const args = [command, 'start', ...flags]
   const logFile = join(own, 'loggerhead.log')
   const ports = { port, storePort, registryPort, busPort, httpPort, blobPorts }
-  return new ClusterNode({ id, ...ports, command: brokerNode(), args, env, logFolder, logFile, disk })
+  return new ClusterNode({ id, ...ports, command: process.execPath, args, env, logFolder, logFile, disk })
 }

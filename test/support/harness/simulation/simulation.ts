@@ -8,11 +8,12 @@
 import type { HostProcess, ProcessUsage } from '../../../../src/base/host-process.ts'
 import { MemoryDisk, type PowerCut } from '../../../../src/base/memory/memory-disk.ts'
 import { MemoryNetwork } from '../../../../src/base/memory/memory-network.ts'
-import { type Random, SeededRandom } from '../../../../src/base/random.ts'
+import type { Random } from '../../../../src/base/random.ts'
 import type { World } from '../../../../src/base/world.ts'
 import { loadFormat, SCHEMA_TYPES } from '../../../../src/schemas/formats.ts'
 import type { Services } from '../../../../src/services/catalogue.ts'
 import { SERVICES } from '../../../../src/services/index.ts'
+import { SeededRandom } from '../../fakes/seeded-random.ts'
 // The broker imports these modules when it needs them. The simulation would not wait until they are loaded,
 // and hours of simulated time could pass. So they are loaded in advance.
 import '../../../../src/storage/btree/btree.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SeededRandom } from '../../../../src/base/random.ts'
+import { SeededRandom } from '../../fakes/seeded-random.ts'
 import { CpuMeter } from './cpu-meter.ts'
 import { EventHeap } from './event-heap.ts'
 import { Schedule } from './schedule.ts'
