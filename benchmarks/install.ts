@@ -2,13 +2,14 @@
  * Installs Loggerhead as `npm install` would, so that the benchmark measures the package and not the
  * checkout.
  */
+import { globSync } from 'node:fs'
 import { cp, mkdir, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runOrThrow } from '../test/support/harness/process.ts'
 
 export const repository = fileURLToPath(new URL('..', import.meta.url))
-export const node = join(repository, 'node_modules/.bin/node')
+export const node = process.execPath
 
 export const packageIn = (folder: string) => join(folder, 'package')
 export const commandIn = (folder: string) => join(packageIn(folder), 'bin/loggerhead.js')
@@ -23,10 +24,9 @@ export async function installPackage(folder: string, checkout = repository): Pro
   await cp(join(checkout, 'bin'), join(target, 'bin'), { recursive: true })
   await cp(join(checkout, 'package.json'), join(target, 'package.json'))
   await symlink(join(checkout, 'node_modules'), join(target, 'node_modules'))
-  const script = `
-    import { bundle } from ${JSON.stringify(join(checkout, 'scripts/bundle.mjs'))}
-    await bundle(${JSON.stringify(join(target, 'dist'))})`
-  await runOrThrow(node, ['--input-type=module', '--eval', script], { timeoutMs: 60_000 })
+  // The commit that is measured may have its scripts in JavaScript.
+  const [bundler] = globSync('scripts/bundle.{ts,mjs}', { cwd: checkout })
+  await runOrThrow(node, [bundler!, join(target, 'dist')], { cwd: checkout, timeoutMs: 60_000 })
 }
 
 /** Builds and installs the package of a commit, with the dependencies of that commit. */
@@ -37,6 +37,6 @@ export async function installCommit(folder: string, commit: string): Promise<voi
   await runOrThrow('git', ['archive', '--output', archive, commit], { cwd: repository })
   await runOrThrow('tar', ['-xf', archive, '-C', checkout])
   await rm(archive)
-  await runOrThrow('node', ['scripts/setup.mjs'], { cwd: checkout, timeoutMs: 300_000 })
+  await runOrThrow('npm', ['run', 'setup'], { cwd: checkout, timeoutMs: 300_000 })
   await installPackage(folder, checkout)
 }

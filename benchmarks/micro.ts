@@ -1,5 +1,5 @@
 /**
- * `node_modules/.bin/node benchmarks/micro.ts`: measures each step of a Produce and a Fetch request on its
+ * `node benchmarks/micro.ts`: measures each step of a Produce and a Fetch request on its
  * own. Run it before and after a change to a step that takes much time in a profile.
  */
 import { crc32c } from '../src/base/crc32c.ts'

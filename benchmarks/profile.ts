@@ -1,5 +1,5 @@
 /**
- * `node_modules/.bin/node benchmarks/profile.ts [--load small] [--unsynced] [--seconds 10] [--top 25] [--keep
+ * `node benchmarks/profile.ts [--load small] [--unsynced] [--seconds 10] [--top 25] [--keep
  * FILE]`: takes a CPU profile of Loggerhead under one load. Prints a table with the self time of each
  * function per request. `--read FILE` prints the table for a profile that another benchmark has left.
  *

@@ -2,7 +2,7 @@
 // Starts the `loggerhead` command. In an installed package it runs `dist`, in a checkout a build of the
 // current sources. This file uses only syntax that older versions of Node understand, so that they can still
 // print which version is needed.
-const wanted = [22, 22]
+const wanted = [26, 15]
 const found = process.versions.node.split('.').map(Number)
 const isOlder = found[0] < wanted[0] || (found[0] === wanted[0] && found[1] < wanted[1])
 
@@ -29,11 +29,11 @@ function run() {
   const isCheckout = existsSync(source)
   // After `npm install -g .` in a clone of the repository, the command runs from this clone, and the
   // dependencies may not be installed yet.
-  if (isCheckout) require('../scripts/setup.mjs')
+  if (isCheckout) require('../scripts/setup.ts')
   let dist = path.join(root, 'dist')
   if (isCheckout) {
     try {
-      dist = require('../scripts/current-build.mjs').currentBuild()
+      dist = require('../scripts/current-build.ts').currentBuild()
     } catch (error) {
       console.error(`loggerhead: the build failed, so running from source, which is slower: ${error.message}`)
       return runCommand(source)
@@ -55,7 +55,9 @@ function pinBuild(dist) {
     return true
   } catch (error) {
     console.error(`loggerhead: the installation in ${dist} is incomplete: ${error.message.split('\n')[0]}`)
-    console.error('Reinstall the package. If you pack it yourself, use `npm pack --ignore-scripts=false`.')
+    console.error(
+      'Reinstall the package. Add `--ignore-scripts=false` to pack it, or to install it from git.',
+    )
     process.exitCode = 1
     return false
   }

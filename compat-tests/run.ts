@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { currentBuild } from '../scripts/current-build.mjs'
-import { installLocked } from '../scripts/install-locked.mjs'
+import { currentBuild } from '../scripts/current-build.ts'
+import { installLocked } from '../scripts/install-locked.ts'
 import { printLeftOut, rotate } from '../test/support/harness/rotation.ts'
 import {
   type FileResult,
@@ -44,9 +44,7 @@ const isLive = values.live || values.long
 if (values.record && (values.long || values.cluster))
   fail('--record records the short form against one broker, so leave out --long and --cluster')
 
-// No package needs its install scripts. Without `--ignore-scripts`, a dependency of testcontainers would
-// compile for a minute.
-if (!installLocked(suitesFolder, 'compat-tests: installing clients (once)', ['--ignore-scripts']))
+if (!installLocked(suitesFolder, 'compat-tests: installing clients (once)'))
   fail('`npm ci` failed; its message is above')
 currentBuild()
 

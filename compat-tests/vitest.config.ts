@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
-import { currentBuild } from '../scripts/current-build.mjs'
+import { currentBuild } from '../scripts/current-build.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 const dist = currentBuild()

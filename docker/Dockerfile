@@ -15,7 +15,7 @@ COPY scripts scripts
 COPY src src
 COPY ui ui
 # npm would keep a tool that a dependency names as an optional peer, as valibot does with TypeScript.
-RUN node scripts/build.mjs --without-types \
+RUN node scripts/build.ts --without-types \
  && npm pkg delete devDependencies \
  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund --loglevel=error
 

@@ -8,11 +8,11 @@
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, globSync, readdirSync, rmSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { installConfluentBinding } from '../compat-tests/support/confluent-binding.ts'
-import { currentBuild } from './current-build.mjs'
-import { installLocked } from './install-locked.mjs'
-import { npm } from './npm.mjs'
+import { currentBuild } from './current-build.ts'
+import { installLocked } from './install-locked.ts'
+import { npm } from './npm.ts'
 
 const root = dirname(import.meta.dirname)
 const folder = join(root, 'examples')
@@ -44,14 +44,11 @@ function runProgram(file: string): number | null {
 }
 
 async function runProject(name: string, script = process.argv[3] ?? 'test'): Promise<number | null> {
-  // Only Confluent's client has an install script that matters. It may compile librdkafka for many minutes.
-  if (!installLocked(projectsFolder, 'examples: installing the projects (once)', ['--ignore-scripts']))
-    return 1
+  if (!installLocked(projectsFolder, 'examples: installing the projects (once)')) return 1
   const missing = name === 'confluent' && (await installConfluentBinding(projectsFolder))
   if (missing) {
     console.error(`Confluent's client cannot run here: ${missing}`)
     return 1
   }
-  process.env.PATH = dirname(process.execPath) + delimiter + process.env.PATH
   return npm(['run', script], { cwd: join(projectsFolder, name), stdio: 'inherit' }).status
 }

@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { installLocked } from '../scripts/install-locked.mjs'
+import { installLocked } from '../scripts/install-locked.ts'
 import { siteFiles } from './pages.ts'
 
 const folder = import.meta.dirname
@@ -16,7 +16,7 @@ const { values } = parseArgs({
   options: { serve: { type: 'boolean' }, base: { type: 'string', default: '/' } },
 })
 
-if (!installLocked(folder, 'site: installing VitePress (once)', ['--ignore-scripts'])) process.exit(1)
+if (!installLocked(folder, 'site: installing VitePress (once)')) process.exit(1)
 
 const pages = join(folder, '.build', 'pages')
 rmSync(pages, { recursive: true, force: true })

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { installLocked } from '../../scripts/install-locked.mjs'
+import { installLocked } from '../../scripts/install-locked.ts'
 
 const folder = fileURLToPath(new URL('peers', import.meta.url))
 const requireFromPeers = createRequire(join(folder, 'package.json'))
@@ -18,7 +18,7 @@ export function requirePeer(name: string): unknown {
 }
 
 export function installPeers(): void {
-  if (!installLocked(folder, 'bench: installing the engines of others (once)', ['--ignore-scripts']))
+  if (!installLocked(folder, 'bench: installing the engines of others (once)'))
     throw new Error('`npm ci` failed; its message is above')
 }
 

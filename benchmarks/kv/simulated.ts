@@ -1,5 +1,5 @@
 /**
- * `node_modules/.bin/node benchmarks/kv/simulated.ts [clients] [puts]`: measures writes to the key-value
+ * `node benchmarks/kv/simulated.ts [clients] [puts]`: measures writes to the key-value
  * store of three simulated brokers, so that other programs on the machine do not disturb the latencies.
  *
  * A message takes up to 1 ms of simulated time, an operation of a disk up to 2 ms, and computing none. The

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import packageJson from '../../package.json' with { type: 'json' }
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import { type BrokerKind, brokerKinds } from '../../test/support/harness/broker.ts'
 import { kafkaVersion } from '../../test/support/harness/kafka-jars.ts'
 import { root } from '../../test/support/harness/source-files.ts'

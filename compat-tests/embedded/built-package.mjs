@@ -2,7 +2,7 @@
 // import the package by its name, as an application does.
 import { registerHooks } from 'node:module'
 import { pathToFileURL } from 'node:url'
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 
 const dist = currentBuild()
 

@@ -18,7 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join, relative } from 'node:path'
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import {
   type Launched,
   lastLines,

@@ -7,7 +7,7 @@ import { playAll, survey } from './scenarios/all.ts'
 import { readSchemasTopic } from './schemas-topic.ts'
 
 const [url, broker, topic] = process.argv.slice(2)
-if (!url || !broker) fail('usage: node scripts/run.mjs compat-tests/registry/record.ts URL BROKER [TOPIC]')
+if (!url || !broker) fail('usage: node compat-tests/registry/record.ts URL BROKER [TOPIC]')
 
 const get = async (path: string) => (await fetch(`${url}${path}`)).json()
 const subjects = (await get('/subjects?deleted=true')) as string[]

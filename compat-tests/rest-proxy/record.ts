@@ -10,7 +10,7 @@ import { stageOf } from './stage.ts'
 
 const [url, broker, version] = process.argv.slice(2)
 if (!url || !broker || !version) {
-  console.error('usage: node scripts/run.mjs compat-tests/rest-proxy/record.ts URL BROKER VERSION')
+  console.error('usage: node compat-tests/rest-proxy/record.ts URL BROKER VERSION')
   process.exit(2)
 }
 

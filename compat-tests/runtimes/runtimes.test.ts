@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { Etcd3 } from 'etcd3'
 import { Kafka, type KafkaConfig } from 'kafkajs'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { currentBuild } from '../../scripts/current-build.mjs'
-import { installLocked } from '../../scripts/install-locked.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
+import { installLocked } from '../../scripts/install-locked.ts'
 import { certificatePath, certificateText } from '../../test/support/fixtures/certificates.ts'
 import { isServing } from '../../test/support/harness/broker.ts'
 import { freePort, freePorts, launch, run, runOrThrow, until } from '../../test/support/harness/process.ts'
@@ -28,7 +28,7 @@ const runtimes = [
 const pathOf = (binary: string) => globSync(join(here, 'node_modules', binary)).sort()[0]!
 
 beforeAll(() => {
-  expect(installLocked(here, 'compat-tests: installing Bun and Deno (once)', ['--ignore-scripts'])).toBe(true)
+  expect(installLocked(here, 'compat-tests: installing Bun and Deno (once)')).toBe(true)
 })
 
 function newFolder(): string {

@@ -20,12 +20,13 @@ const imports = (name: string) => (suite: string) =>
   sourcesOf(suite).some(({ path }) => path === `compat-tests/support/${name}`)
 
 /**
- * Suites that every run of `.ci/run` has: kafkajs, raw frames, gaps, and a smoke test of each service and
- * the image.
+ * Suites that every run of `.ci/run` has: kafkajs, raw frames, gaps, the programs of the README and the
+ * guides, and a smoke test of each service and the image.
  */
 export const isAlwaysRun = oneOf(
   'kafkajs/**',
   'gaps/**',
+  'embedded/**',
   'raw-frames/**',
   'etcd/etcd3.test.ts',
   'registry/rest.test.ts',

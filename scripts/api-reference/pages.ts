@@ -5,7 +5,7 @@
  * export it too. A type without one, such as a step of a computed type, is no concern of the reader.
  */
 import { posix } from 'node:path'
-import { entryPoints as listed } from '../entry-points.mjs'
+import { entryPoints as listed } from '../entry-points.ts'
 import { type Declaration, type Documented, type Export, Module } from './declarations.ts'
 
 export interface EntryPoint {

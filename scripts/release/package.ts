@@ -1,24 +1,16 @@
 /** Packs the package, and checks the packed file: with two linters, and by installing and loading it. */
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import packageJson from '../../package.json' with { type: 'json' }
-import { entryPoints } from '../entry-points.mjs'
-import { installLocked } from '../install-locked.mjs'
+import { entryPoints } from '../entry-points.ts'
+import { installLocked } from '../install-locked.ts'
 import { folder, outputOf, root, version } from './release.ts'
 
 const tools = join(root, 'test', 'package-tools')
 const tool = (path: string) => join(tools, 'node_modules', path)
-const oldNodes = ['node-18', 'node-20', 'node-22'].map(name =>
-  tool(`${name}/bin/${basename(process.execPath)}`),
-)
 
 export function buildPackage(): string {
-  // The versions of Node would all have the same link.
-  if (
-    !installLocked(tools, 'release: installing linters and old versions of Node (once)', ['--no-bin-links'])
-  )
+  if (!installLocked(tools, 'release: installing tools (once)'))
     throw new Error('the tools could not be installed')
   outputOf('npm', ['pack', '--no-ignore-scripts', '--pack-destination', folder])
   const tarball = join(folder, `loggerhead-${version}.tgz`)
@@ -45,19 +37,13 @@ function lint(tarball: string): void {
   }
 }
 
-/** Throws unless each entry point loads on this Node, and tells an old Node which version it needs. */
+/** Throws unless each entry point loads on this Node. */
 function loadEverything(cwd: string): void {
-  const needed = `loggerhead requires Node ${packageJson.engines.node.replace('>=', '')} or newer`
   const ways = entryPoints.flatMap(({ specifier, hasCommonjs }) =>
     (hasCommonjs ? ['import', 'require'] : ['import']).map(load => ['--eval', `${load}('${specifier}')`]),
   )
   for (const args of [...ways, ['node_modules/loggerhead/bin/loggerhead.js', '--version']]) {
     // `loggerhead/vitest` loads only inside vitest, where test/repository/package.test.ts tries it.
     if (!args[1]!.includes('/vitest')) outputOf(process.execPath, args, { cwd })
-    for (const node of oldNodes) {
-      const { stderr, error } = spawnSync(node, args, { cwd, encoding: 'utf8' })
-      if (!stderr?.includes(needed))
-        throw new Error(`${node} ${args.join(' ')} must say "${needed}", but said:\n${error ?? stderr}`)
-    }
   }
 }

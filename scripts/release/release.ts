@@ -2,7 +2,7 @@
 import { type SpawnSyncOptions, type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import packageJson from '../../package.json' with { type: 'json' }
-import { npm } from '../npm.mjs'
+import { npm } from '../npm.ts'
 
 export const root = join(import.meta.dirname, '..', '..')
 export const folder = join(root, '.release')

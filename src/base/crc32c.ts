@@ -94,8 +94,8 @@ function buildTables(): Int32Array {
 }
 
 /**
- * Returns `@node-rs/crc32`, or null if it does not load here. Measure before you update it: 1.10.8 takes five
- * times as long as 1.10.7, whose `crc32c` takes about 4 µs for 100 kB.
+ * Returns `@node-rs/crc32`, or null if it does not load here. It is pinned to a release whose `crc32c` takes
+ * about 4 µs for 100 kB; docs/decisions/dependencies.md says why.
  */
 export function loadNativeChecksums(): NativeChecksums | null {
   try {

@@ -61,13 +61,13 @@ test('prints the version', () => {
 })
 
 test('reports in one line that Node is too old', () => {
-  expect(runAsNode('22.21.9')).toEqual({
+  expect(runAsNode('26.14.9')).toEqual({
     status: 1,
     stdout: '',
-    stderr: 'loggerhead requires Node 22.22 or newer; this is v22.21.9\n',
+    stderr: 'loggerhead requires Node 26.15 or newer; this is v26.14.9\n',
   })
   expect(runAsNode('18.0.0').status).toBe(1)
-  expect(runAsNode('22.22.0').status).toBe(0)
+  expect(runAsNode('26.15.0').status).toBe(0)
 })
 
 test('shows help with examples, for the program and for one command', () => {

@@ -9,7 +9,7 @@
  * The last line of the output is `N passed, N failed`.
  */
 
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import { findDefects } from '../support/checkers/log-defects.ts'
 import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { startSuite } from '../support/harness/suite.ts'

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 
 /** Returns the built package. Only a build has the files of the page. */
 export async function builtPackage(): Promise<typeof import('../../src/index.ts')> {

@@ -8,7 +8,7 @@
  * the output is `N passed, N failed`.
  */
 
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import type { BrokerKind } from '../support/harness/broker.ts'
 import { drawFrom } from '../support/harness/draw.ts'
 import { printLeftOut } from '../support/harness/rotation.ts'

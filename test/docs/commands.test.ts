@@ -31,6 +31,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
     /^npm pack |^npm install .*\.tgz$/,
     'takes long; test/repository/package.test.ts installs the package this way',
   ],
+  [/^p?npm (?:install|add) .* URL$/, 'takes long: test/repository/git-install.test.ts'],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
   [/^LOGGERHEAD_EFFORT=ci |^npm run compat -- --long /, 'the long form of a test'],
   [/^loggerhead demo$/, 'runs until Ctrl-C: src/cli/demo tests it'],

@@ -14,7 +14,7 @@
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import { findDefects, parseLog } from '../support/checkers/log-defects.ts'
 import { SeededRandom } from '../support/fakes/seeded-random.ts'
 import { isServing } from '../support/harness/broker.ts'

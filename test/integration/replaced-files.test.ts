@@ -9,8 +9,8 @@ import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import packageJson from '../../package.json' with { type: 'json' }
-import { writeArchive } from '../../scripts/build-archive.mjs'
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { writeArchive } from '../../scripts/build-archive.ts'
+import { currentBuild } from '../../scripts/current-build.ts'
 import { runCommand } from '../support/clients/command-line.ts'
 import { createBroker } from '../support/harness/broker.ts'
 import { freePort, freePorts, launch, run, until } from '../support/harness/process.ts'
@@ -248,7 +248,7 @@ test('an application runs no thread of another build, although that has the same
   fs.symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'), 'junction')
   fs.appendFileSync(join(checkout, 'src/schema-worker.ts'), `${fatal()}\n`)
   const [dist, other] = [join(folder, 'dist'), join(checkout, 'dist')]
-  expect(await run(process.execPath, [join(checkout, 'scripts/bundle.mjs'), other])).toMatchObject({
+  expect(await run(process.execPath, [join(checkout, 'scripts/bundle.ts'), other])).toMatchObject({
     code: 0,
   })
   const script = `(async () => {

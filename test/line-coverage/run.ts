@@ -6,7 +6,7 @@
  * package.json of its own, so that `npm start` does not have to install it.
  */
 import { join } from 'node:path'
-import { installLocked } from '../../scripts/install-locked.mjs'
+import { installLocked } from '../../scripts/install-locked.ts'
 import { runVitest } from '../support/harness/vitest-run.ts'
 
 const here = import.meta.dirname

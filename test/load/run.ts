@@ -7,7 +7,7 @@
  * of the output is `N passed, N failed`.
  */
 
-import { currentBuild } from '../../scripts/current-build.mjs'
+import { currentBuild } from '../../scripts/current-build.ts'
 import type { Report } from '../support/harness/report.ts'
 import { startSuite } from '../support/harness/suite.ts'
 import { fewDescriptors } from './few-descriptors.ts'

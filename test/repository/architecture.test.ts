@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { entryPoints, programs, standalonePrograms } from '../../scripts/entry-points.mjs'
+import { entryPoints, programs, standalonePrograms } from '../../scripts/entry-points.ts'
 import { FeatureLevel, OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { linesMatching, listFiles, root, SourceFile } from '../support/harness/source-files.ts'
 
@@ -467,8 +467,6 @@ describe('the world outside is handed in:', () => {
         /^src\/cli\//,
         // The logger writes to standard output by default.
         /^src\/base\/json-logger\.ts$/,
-        // A program that uses the package may run on a version of Node that is too old.
-        /^src\/node-version\.ts$/,
         // Node's internals are used only on Node itself.
         /^src\/base\/runtime\.ts$/,
         // Other processes find a broker in the environment.
@@ -686,7 +684,7 @@ test('every source file is reached from the package or the command', () => {
     reached.add(path)
     for (const { path: next } of file.imports) if (next) visit(next)
   }
-  const entries = [...entryPoints.map(({ name }) => name), ...programs, ...standalonePrograms, 'node-version']
+  const entries = [...entryPoints.map(({ name }) => name), ...programs, ...standalonePrograms]
   for (const entry of entries) visit(`src/${entry}.ts`)
   const findings = product
     .filter(({ path }) => !reached.has(path))

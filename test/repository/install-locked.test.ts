@@ -21,30 +21,33 @@ const env = {
   npm_config_omit: 'dev\n\noptional',
   npm_config_offline: 'true',
   npm_config_update_notifier: 'false',
+  npm_config_logs_dir: at('logs'),
 }
 const npm = (...args: string[]) => runOrThrow('npm', args, { cwd: folder, env })
 
 function install() {
   const script = `const { installLocked } = await import(process.argv[1])
     process.exitCode = installLocked(process.cwd(), 'installing') ? 0 : 1`
-  const module = pathToFileURL(join(root, 'scripts/install-locked.mjs')).href
+  const module = pathToFileURL(join(root, 'scripts/install-locked.ts')).href
   return run(process.execPath, ['--input-type=module', '--eval', script, module], { cwd: folder, env })
 }
 
-/** The install script of `tool` makes its program, as that of `node` does, and counts its runs. */
-const PROGRAM = 'node_modules/tool/program'
-const runs = () => fs.readFileSync(at('runs'), 'utf8').length
+const PACKAGES = ['node_modules/tool', 'node_modules/addon']
+const missing = () => PACKAGES.filter(path => !fs.existsSync(at(path)))
+
+const runsOfCi = () =>
+  fs
+    .readdirSync(at('logs'))
+    .filter(name => fs.readFileSync(at(`logs/${name}`), 'utf8').includes('title npm ci')).length
 
 async function expectReinstallation(): Promise<void> {
-  const before = runs()
-  expect(await install()).toMatchObject({ code: 0 })
-  expect([runs() - before, fs.existsSync(at(PROGRAM))]).toEqual([1, true])
+  expect(await install()).toMatchObject({ code: 0, stderr: 'installing\n' })
+  expect(missing()).toEqual([])
 }
 
 describe.skipIf(process.platform === 'win32')('the installation of dependencies', () => {
   beforeAll(async () => {
-    const preinstall = 'test ! -e ../../fails && printf x >> ../../runs && touch program'
-    const packages = { tool: { bin: 'program', scripts: { preinstall } }, addon: {} }
+    const packages = { tool: { scripts: { preinstall: 'exit 1' } }, addon: {} }
     for (const [name, fields] of Object.entries(packages)) {
       fs.mkdirSync(at(`${name}/package`), { recursive: true })
       fs.writeFileSync(
@@ -56,7 +59,6 @@ describe.skipIf(process.platform === 'win32')('the installation of dependencies'
     const manifest = {
       devDependencies: { tool: 'file:tool.tgz' },
       optionalDependencies: { addon: 'file:addon.tgz' },
-      allowScripts: { 'file:tool.tgz': true },
     }
     fs.writeFileSync(at('package.json'), JSON.stringify(manifest))
     await npm('install', '--package-lock-only')
@@ -66,30 +68,22 @@ describe.skipIf(process.platform === 'win32')('the installation of dependencies'
 
   test('is complete whatever the settings of npm, and runs once for two starts at the same moment', async () => {
     expect(await Promise.all([install(), install()])).toMatchObject([{ code: 0 }, { code: 0 }])
-    expect([PROGRAM, 'node_modules/addon'].filter(path => !fs.existsSync(at(path)))).toEqual([])
-    expect(runs()).toBe(1)
+    expect(missing()).toEqual([])
+    expect(runsOfCi()).toBe(1)
     expect(await install()).toMatchObject({ code: 0, stderr: '' })
   })
 
   test('is repeated after the user has pruned it', async () => {
     await npm('prune')
+    expect(missing()).toEqual(PACKAGES)
     await expectReinstallation()
   })
 
-  test('is repeated if a program is missing, and again after npm has failed', async () => {
-    fs.rmSync(at(PROGRAM))
-    fs.writeFileSync(at('fails'), '')
+  test('is repeated if the lock file changes, and again after npm has failed', async () => {
+    const lock = fs.readFileSync(at('package-lock.json'), 'utf8')
+    fs.writeFileSync(at('package-lock.json'), 'broken')
     expect(await install()).toMatchObject({ code: 1, stderr: expect.stringContaining('npm has failed') })
-    fs.rmSync(at('fails'))
+    fs.writeFileSync(at('package-lock.json'), `${lock}\n`)
     await expectReinstallation()
-  })
-
-  test('does not wait for an installer that was killed, even if its process id is in use again', async () => {
-    fs.rmSync(at('node_modules'), { recursive: true })
-    const leftOver = at(`.installing-${process.pid}`)
-    fs.writeFileSync(leftOver, '')
-    fs.utimesSync(leftOver, 0, 0)
-    await expectReinstallation()
-    expect(fs.readdirSync(folder).filter(name => name.startsWith('.installing-'))).toEqual([])
   })
 })

@@ -4,7 +4,7 @@
  * limit, because they cannot talk to a bare server.
  */
 import { join } from 'node:path'
-import { installLocked } from '../../../scripts/install-locked.mjs'
+import { installLocked } from '../../../scripts/install-locked.ts'
 import { toolClasses } from '../../../test/support/harness/kafka-jars.ts'
 import { runOrThrow } from '../../../test/support/harness/process.ts'
 import type { Broker } from '../../brokers.ts'
@@ -96,7 +96,7 @@ export const perfTests: Row = {
 /** Installs the Node clients if needed, and returns the path of a program in the folder `clients`. */
 export function nodeClientPath(program: string): string {
   const folder = join(repository, 'benchmarks/kafka/clients')
-  if (!installLocked(folder, 'bench: installing the clients (once)', ['--ignore-scripts']))
+  if (!installLocked(folder, 'bench: installing the clients (once)'))
     throw new Error('`npm ci` failed; its message is above')
   return join(folder, program)
 }

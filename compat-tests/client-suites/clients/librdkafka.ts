@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { cp, writeFile } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { installLocked } from '../../../scripts/install-locked.mjs'
+import { installLocked } from '../../../scripts/install-locked.ts'
 import type { BrokerKind } from '../../../test/support/harness/broker.ts'
 import { cacheFolder, ensureCached } from '../../../test/support/harness/cache-folder.ts'
 import { kafkaVersion } from '../../../test/support/harness/kafka-jars.ts'
@@ -60,7 +60,7 @@ export const librdkafka: ClientSuite = {
 
 async function build(folder: string, kafkaHome: string): Promise<void> {
   const compatTests = join(import.meta.dirname, '..', '..')
-  if (!installLocked(compatTests, 'client-suites: installing clients (once)', ['--ignore-scripts']))
+  if (!installLocked(compatTests, 'client-suites: installing clients (once)'))
     throw new Error('`npm ci` failed; its message is above')
   const client = join(compatTests, 'node_modules', '@confluentinc', 'kafka-javascript')
   const found = JSON.parse(readFileSync(join(client, 'package.json'), 'utf8')).librdkafka

@@ -1,4 +1,4 @@
-/** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
+/** Serves the files of the page. `scripts/bundle-console.ts` builds, names and compresses them. */
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import { apiError } from '../api/failure.ts'
 import type { ServiceHost } from '../service.ts'

@@ -146,15 +146,13 @@ async function supplyChain(): Promise<string[]> {
       { dev?: boolean; optional?: boolean; integrity?: string; hasInstallScript?: boolean; link?: boolean }
     >
   }
-  const { dependencies, devDependencies, allowScripts } = read('package.json')
+  const { dependencies, devDependencies } = read('package.json')
   const problems: string[] = []
   const installed = Object.entries(packages).filter(([path]) => path !== '')
   for (const [path, { dev, optional, integrity, hasInstallScript }] of installed) {
-    const name = path.replace(/^.*node_modules\//, '')
     // The lock file may lack the checksums of the linter's packages for other platforms.
     if (!integrity && !(dev && optional)) problems.push(`${path} is not pinned`)
-    if (hasInstallScript && allowScripts[name] !== true) problems.push(`${path} runs a script when installed`)
-    if (hasInstallScript && !dev) problems.push(`${path} would run a script where the broker is installed`)
+    if (hasInstallScript) problems.push(`${path} runs a script when installed`)
   }
   for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
     if (!/^\d+\.\d+\.\d+$/.test(version as string))

@@ -17,7 +17,7 @@
  * logs, data directories and history, as every trial does with `--keep`. The last line of the output is
  * `N passed, N failed`.
  */
-import { currentBuild } from '../../../scripts/current-build.mjs'
+import { currentBuild } from '../../../scripts/current-build.ts'
 import { type ClusterKind, clusterKinds } from '../../support/harness/cluster/cluster.ts'
 import { drawFrom } from '../../support/harness/draw.ts'
 import { goMissing } from '../../support/harness/go.ts'

@@ -1,5 +1,5 @@
 /**
- * Reads the archive with a build's ES modules and its console. `scripts/build-archive.mjs` writes it:
+ * Reads the archive with a build's ES modules and its console. `scripts/build-archive.ts` writes it:
  *
  *     uint32   length of the index
  *     JSON     the index: { libraries: { NAME: VERSION }, files: { PATH: [POSITION, LENGTH, CRC32] } }

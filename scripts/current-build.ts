@@ -14,28 +14,27 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
+const root = dirname(import.meta.dirname)
 
 /** The files outside of `src` and `ui` that determine a build. */
 const recipe = [
   'package.json',
   'package-lock.json',
   'tsconfig.json',
-  'scripts/build-archive.mjs',
-  'scripts/bundle.mjs',
-  'scripts/bundle-console.mjs',
-  'scripts/entry-points.mjs',
-  'scripts/bundled-packages.mjs',
+  'scripts/build-archive.ts',
+  'scripts/bundle.ts',
+  'scripts/bundle-console.ts',
+  'scripts/entry-points.ts',
+  'scripts/bundled-packages.ts',
 ]
 
 /**
  * Returns the folder `dist` of a build of the current sources. The folder remains until this process ends.
  * Throws if the sources do not compile, or if this user may not write to the checkout.
  */
-export function currentBuild() {
+export function currentBuild(): string {
   const builds = join(root, '.build')
   const build = join(builds, fingerprint())
   if (!isComplete(build)) {
@@ -47,23 +46,23 @@ export function currentBuild() {
 }
 
 /** Returns false if a build is missing, or if a cleaning tool or a power cut has emptied it. */
-function isComplete(build) {
-  const hasContent = path => fs.statSync(join(build, 'dist', path), { throwIfNoEntry: false })?.size > 0
+function isComplete(build: string): boolean {
+  const hasContent = (path: string) => fs.statSync(join(build, 'dist', path), { throwIfNoEntry: false })?.size
   return ['cli/main.js', 'archive-name'].every(hasContent) && fs.existsSync(join(build, 'users'))
 }
 
-function hold(build) {
+function hold(build: string): void {
   const user = join(build, 'users', String(process.pid))
   try {
     fs.writeFileSync(user, '')
     process.once('exit', () => release(user))
   } catch (error) {
     // A user who may only read the checkout can still run its build.
-    if (error.code === 'ENOENT') throw error
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw error
   }
 }
 
-function release(user) {
+function release(user: string): void {
   try {
     fs.rmSync(user, { force: true })
   } catch {
@@ -72,7 +71,7 @@ function release(user) {
 }
 
 /** Hashes the names, sizes and times of the sources. Reading their contents would delay every start. */
-function fingerprint() {
+function fingerprint(): string {
   const lines = [
     ...recipe.map(name => join(root, name)),
     ...['src', 'ui'].flatMap(name => sourcesIn(join(root, name))),
@@ -85,7 +84,7 @@ function fingerprint() {
 }
 
 /** Returns the files in a folder that can be part of a build. */
-export function sourcesIn(folder) {
+export function sourcesIn(folder: string): string[] {
   return fs.readdirSync(folder, { withFileTypes: true }).flatMap(entry => {
     const path = `${folder}/${entry.name}`
     if (entry.isDirectory()) return entry.name === 'testdata' ? [] : sourcesIn(path)
@@ -93,13 +92,13 @@ export function sourcesIn(folder) {
   })
 }
 
-function create(build) {
+function create(build: string): void {
   const partial = `${build}.${process.pid}`
   fs.mkdirSync(join(partial, 'users'), { recursive: true })
   try {
     fs.copyFileSync(join(root, 'package.json'), join(partial, 'package.json'))
     // The bundler has a process of its own. Otherwise the broker would keep the bundler's memory.
-    const args = [join(root, 'scripts', 'bundle.mjs'), join(partial, 'dist')]
+    const args = [join(root, 'scripts', 'bundle.ts'), join(partial, 'dist')]
     // A module that NODE_OPTIONS preloads may ask for the build itself, and would start the next bundler.
     const env = { ...process.env, NODE_OPTIONS: '' }
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
@@ -113,7 +112,7 @@ function create(build) {
   }
 }
 
-function removeUnused(builds, current) {
+function removeUnused(builds: string, current: string): void {
   for (const name of fs.readdirSync(builds)) {
     if (name === basename(current)) continue
     const folder = join(builds, name)
@@ -127,10 +126,10 @@ function removeUnused(builds, current) {
   }
 }
 
-function isRunning(pid) {
+function isRunning(pid: string): boolean {
   try {
     return process.kill(Number(pid), 0)
   } catch (error) {
-    return error.code === 'EPERM'
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
 }

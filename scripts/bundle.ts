@@ -1,7 +1,7 @@
 /**
  * Joins the sources into a few files. Otherwise Node would spend half of the startup time on finding, reading
  * and linking some three hundred modules. The code keeps its names and lines, so stack traces and profiles
- * remain readable. This script does not check types and leaves the type declarations to declarations.mjs.
+ * remain readable. This script does not check types and leaves the type declarations to declarations.ts.
  *
  * There is one file for the code that every broker loads, one for the default engine for groups, one for the
  * code that all commands share, one for the code that the cluster commands share, and one for embedded
@@ -20,27 +20,38 @@ import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build } from 'rolldown'
-import { writeArchive } from './build-archive.mjs'
-import { bundleConsole } from './bundle-console.mjs'
-import { describeBundledPackages } from './bundled-packages.mjs'
-import { sourcesIn } from './current-build.mjs'
-import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
+import {
+  type BuildOptions,
+  build,
+  type ChunkingContext,
+  type InputOptions,
+  type OutputChunk,
+  type Plugin,
+  type RolldownOutput,
+} from 'rolldown'
+import { writeArchive } from './build-archive.ts'
+import { bundleConsole } from './bundle-console.ts'
+import { describeBundledPackages } from './bundled-packages.ts'
+import { sourcesIn } from './current-build.ts'
+import { entryPoints, programs, standalonePrograms } from './entry-points.ts'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
+const root = dirname(import.meta.dirname)
 const { version, dependencies, peerDependencies } = JSON.parse(
   readFileSync(join(root, 'package.json'), 'utf8'),
 )
 const libraries = Object.keys({ ...dependencies, ...peerDependencies })
-const belongsTo = (names, id) => names.some(name => id === name || id.startsWith(`${name}/`))
+const belongsTo = (names: string[], id: string) =>
+  names.some(name => id === name || id.startsWith(`${name}/`))
 
 /** These libraries have only ES modules, so the CommonJS files contain converted copies of them. */
 const esmOnly = ['@peculiar', '@rgrove', 'cross-spawn', 'jose']
 
-const options = {
+const isLibrary = (id: string) => belongsTo(libraries, id)
+
+const options: InputOptions = {
   cwd: root,
   platform: 'node',
-  external: id => belongsTo(libraries, id),
+  external: isLibrary,
   // A busy machine must not fail the build with a warning that the plugin was slow.
   checks: { bundlerTimings: false },
   // A warning points at a mistake in the sources, such as an import on demand that cannot save anything.
@@ -115,18 +126,15 @@ const clusterCommands = ['topic', 'produce', 'consume', 'group', 'cluster', 'quo
   join(root, 'src', 'cli', 'commands', `${name}.ts`),
 )
 
-const sourcesOf = names => Object.fromEntries(names.map(name => [name, `src/${name}.ts`]))
+const sourcesOf = (names: string[]) => Object.fromEntries(names.map(name => [name, `src/${name}.ts`]))
 const imported = entryPoints.map(({ name }) => name)
 const required = entryPoints.filter(({ hasCommonjs }) => hasCommonjs).map(({ name }) => name)
-
-/** Returns a function that puts a line before the imports of each entry point, and of no other file. */
-const firstInEntryPoints = line => chunk => (chunk.isEntry && imported.includes(chunk.name) ? line : '')
 
 /**
  * Returns the type declarations of an entry point for programs that use `require`. These declarations refer to
  * the types of the ES modules. A class is a value and a type.
  */
-function commonjsTypes({ name, exports }) {
+function commonjsTypes({ name, exports }: OutputChunk): string {
   const [place, options] = [`'../${name}.js'`, `with: { 'resolution-mode': 'import' }`]
   const lines = exports.flatMap(value => {
     const imported = `import(${place}, { ${options} }).${value}`
@@ -146,7 +154,7 @@ function commonjsTypes({ name, exports }) {
  *   whose classes match no existing object. So each realm keeps its files in a registry of our own.
  * - `jest.mock('fs')` replaces what `require` returns, but not what `process.getBuiltinModule` returns.
  */
-const beyondModuleMocks = {
+const beyondModuleMocks: Plugin = {
   name: 'beyond-module-mocks',
   renderChunk: code =>
     code
@@ -161,7 +169,7 @@ const beyondModuleMocks = {
  * Takes Node's modules as `require` would. An `import` reads every export of a module, and so makes Node load
  * the parts that it would otherwise put off, such as the streams and promises of `node:fs`.
  */
-const lazyBuiltins = {
+const lazyBuiltins: Plugin = {
   name: 'lazy-builtins',
   renderChunk: code =>
     code.replaceAll(/^import (?:\* as (\S+)|(\{.*\})) from ("node:[\w/]+");$/gm, (_, all, some, name) => {
@@ -176,7 +184,7 @@ const buildId = [join(root, 'package.json'), ...sourcesIn(join(root, 'src')).sor
   .slice(0, 16)
 
 /** The sources import package.json only for the version. A build must not carry the rest of it. */
-const onlyVersion = {
+const onlyVersion: Plugin = {
   name: 'only-version',
   load: {
     filter: { id: /package\.json$/ },
@@ -185,36 +193,39 @@ const onlyVersion = {
 }
 
 /** asn1js has only ES modules too. Its copy is a file of its own, because it is loaded by its name. */
-const withAsn1Copy = {
+const withAsn1Copy: Plugin = {
   name: 'with-asn1-copy',
   renderChunk: code => code.replaceAll('("asn1js")', '("./asn1js.cjs")'),
 }
 
-function bundleAsn1Copy(folder) {
-  const output = { file: join(folder, 'commonjs', 'asn1js.cjs'), format: 'cjs', strict: true, ...lean }
+function bundleAsn1Copy(folder: string): Promise<RolldownOutput> {
+  const output = {
+    file: join(folder, 'commonjs', 'asn1js.cjs'),
+    format: 'cjs',
+    strict: true,
+    ...lean,
+  } as const
   return build({ ...options, input: fileURLToPath(import.meta.resolve('asn1js')), output })
 }
 
-export async function bundle(folder) {
-  const modules = {
-    input: sourcesOf([...imported, ...programs, 'node-version']),
+export async function bundle(folder: string): Promise<void> {
+  const modules: BuildOptions = {
+    input: sourcesOf([...imported, ...programs]),
     output: {
       dir: folder,
       format: 'esm',
       chunkFileNames: 'parts/[name].[hash].js',
-      banner: firstInEntryPoints('import "./node-version.js";'),
       plugins: [lazyBuiltins],
     },
   }
-  const commonjs = {
-    input: sourcesOf([...required, 'node-version']),
-    external: id => options.external(id) && !belongsTo(esmOnly, id),
+  const commonjs: BuildOptions = {
+    input: sourcesOf(required),
+    external: id => isLibrary(id) && !belongsTo(esmOnly, id),
     output: {
       dir: join(folder, 'commonjs'),
       format: 'cjs',
       strict: true,
       exports: 'named',
-      intro: firstInEntryPoints('require("./node-version.cjs");'),
       entryFileNames: '[name].cjs',
       // Puts all files into the folder `commonjs`, without subfolders. Each file looks for the worker program
       // in the parent of its own folder, and would not find it from a subfolder.
@@ -231,15 +242,16 @@ export async function bundle(folder) {
     ...standalonePrograms.map(name => bundleAlone(name, folder)),
     bundleConsole(join(folder, 'console')),
   ])
-  const copied = builds.flatMap(({ output }) => output).flatMap(({ moduleIds = [] }) => moduleIds)
+  const copied = builds.flatMap(chunksOf).flatMap(({ moduleIds }) => moduleIds)
   describeBundledPackages(root, folder, copied)
-  const [{ output }] = builds
-  for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
+  for (const chunk of chunksOf(builds[0]).filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
   writeArchive(folder, dependencies)
 }
 
-function bundleAlone(name, folder) {
+const chunksOf = ({ output }: RolldownOutput) => output.filter(file => file.type === 'chunk')
+
+function bundleAlone(name: string, folder: string): Promise<RolldownOutput> {
   return build({
     ...options,
     input: sourcesOf([name]),
@@ -248,18 +260,18 @@ function bundleAlone(name, folder) {
   })
 }
 
-function bundlePackage({ output, ...inputs }) {
-  let ofStore
-  let ofEngines
-  let ofQueue
-  let ofBroker
-  let ofEngine
-  let ofMain
-  let ofStart
-  let ofCluster
-  let ofEmbedded
-  let ofCaller
-  let ofNodes
+function bundlePackage({ output, ...inputs }: BuildOptions): Promise<RolldownOutput> {
+  let ofStore: Set<string> | undefined
+  let ofEngines: Set<string> | undefined
+  let ofQueue: Set<string> | undefined
+  let ofBroker: Set<string> | undefined
+  let ofEngine: Set<string> | undefined
+  let ofMain: Set<string> | undefined
+  let ofStart: Set<string> | undefined
+  let ofCluster: Set<string> | undefined
+  let ofEmbedded: Set<string> | undefined
+  let ofCaller: Set<string> | undefined
+  let ofNodes: Set<string> | undefined
   return build({
     ...options,
     ...inputs,
@@ -385,16 +397,16 @@ function bundlePackage({ output, ...inputs }) {
   })
 }
 
-function reachable(entries, graph) {
+function reachable(entries: string[], graph: ChunkingContext): Set<string> {
   const found = new Set(entries)
   for (const id of found)
     for (const imported of graph.getModuleInfo(id)?.importedIds ?? []) found.add(imported)
   return found
 }
 
-// current-build.mjs runs this file as a program, with the folder as its argument.
+// current-build.ts runs this file as a program, with the folder as its argument.
 if (import.meta.main) {
-  bundle(process.argv[2]).catch(error => {
+  bundle(process.argv[2]!).catch(error => {
     console.error(error.message)
     process.exitCode = 1
   })

@@ -13,13 +13,13 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { build } from 'rolldown'
+import { build, type OutputChunk, type RolldownOutput } from 'rolldown'
 
 const ui = fileURLToPath(new URL('../ui', import.meta.url))
-const read = name => readFileSync(join(ui, name), 'utf8')
+const read = (name: string) => readFileSync(join(ui, name), 'utf8')
 
-export async function bundleConsole(folder) {
-  const { output } = await build({
+export async function bundleConsole(folder: string): Promise<RolldownOutput> {
+  const built = await build({
     cwd: ui,
     input: 'main.tsx',
     platform: 'browser',
@@ -36,15 +36,16 @@ export async function bundleConsole(folder) {
       codeSplitting: { groups: [{ name: 'frame', tags: ['$initial'] }] },
     },
   })
+  const output = built.output as OutputChunk[]
   const files = new Map(output.map(({ fileName, code }) => [fileName, code]))
-  const add = (name, text) => {
+  const add = (name: string, text: string) => {
     const hash = createHash('sha256').update(text).digest('hex').slice(0, 8)
     const hashed = name.replace(extname(name), `-${hash}$&`)
     files.set(hashed, text)
     return hashed
   }
-  const names = {
-    'main.tsx': output.find(({ isEntry }) => isEntry).fileName,
+  const names: Record<string, string> = {
+    'main.tsx': output.find(({ isEntry }) => isEntry)!.fileName,
     'style.css': add('style.css', styles()),
     'logo.svg': add('logo.svg', read('logo.svg')),
   }
@@ -57,13 +58,13 @@ export async function bundleConsole(folder) {
     writeFileSync(join(folder, name), text)
     writeFileSync(join(folder, `${name}.gz`), gzipSync(text, { level: 9 }))
   }
-  return { output }
+  return built
 }
 
 /** Joins the general styles and, after them, those of the parts and the pages. */
-function styles() {
-  const inFolder = folder =>
-    readdirSync(join(ui, folder), { recursive: true })
+function styles(): string {
+  const inFolder = (folder: string) =>
+    readdirSync(join(ui, folder), { recursive: true, encoding: 'utf8' })
       .filter(name => name.endsWith('.css'))
       .sort()
       .map(name => join(folder, name))

@@ -1,12 +1,10 @@
 /**
- * Lists the files of `src` at which a program begins. The bundles, the type declarations, the check of Node's
- * version and the tests of the package all follow these lists.
+ * Lists the files of `src` at which a program begins. The bundles, the type declarations and the tests of the
+ * package all follow these lists.
  *
  * To add an entry point for users, write `src/NAME.ts`, and add `./NAME` to `exports` in package.json.
  */
-import { readFileSync } from 'node:fs'
-
-const manifest = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'))
+import manifest from '../package.json' with { type: 'json' }
 
 /** What users import. One with the condition `require` is also built as CommonJS. */
 export const entryPoints = Object.entries(manifest.exports)
@@ -14,7 +12,7 @@ export const entryPoints = Object.entries(manifest.exports)
   .map(([subpath, conditions]) => ({
     name: subpath.slice('./'.length) || 'index',
     specifier: manifest.name + subpath.slice('.'.length),
-    hasCommonjs: 'require' in conditions,
+    hasCommonjs: Object.hasOwn(conditions as object, 'require'),
   }))
 
 /** The package's own programs that share their files with the ES modules of the entry points. */

@@ -4,8 +4,8 @@
  */
 import { rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { bundle } from './bundle.mjs'
-import { writeDeclarations } from './declarations.mjs'
+import { bundle } from './bundle.ts'
+import { writeDeclarations } from './declarations.ts'
 
 const dist = fileURLToPath(new URL('../dist', import.meta.url))
 rmSync(dist, { recursive: true, force: true })

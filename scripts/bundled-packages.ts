@@ -6,8 +6,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** `modules` are the paths of all files that the build has read. */
-export function describeBundledPackages(root, folder, modules) {
-  const packageOf = path => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(path)?.[0] ?? []
+export function describeBundledPackages(root: string, folder: string, modules: string[]): void {
+  const packageOf = (path: string) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(path)?.[0] ?? []
   const packages = [...new Set(modules.flatMap(packageOf))].sort()
   writeFileSync(join(folder, 'THIRD-PARTY-LICENSES.txt'), packages.map(noticeOf).join('\n'))
   const bill = {
@@ -20,9 +20,9 @@ export function describeBundledPackages(root, folder, modules) {
   writeFileSync(join(folder, 'bundled.cdx.json'), `${JSON.stringify(bill, null, 2)}\n`)
 }
 
-const manifestOf = path => JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))
+const manifestOf = (path: string) => JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))
 
-function noticeOf(path) {
+function noticeOf(path: string): string {
   const { name, version, license } = manifestOf(path)
   const files = readdirSync(path).filter(file => /^(?:licen[cs]e|notice)/i.test(file))
   if (files.length === 0) throw new Error(`${name} has no file with its licence`)
@@ -30,7 +30,7 @@ function noticeOf(path) {
   return `== ${name} ${version} (${license})\n\n${text}\n`
 }
 
-function componentOf(path) {
+function componentOf(path: string): object {
   const { name, version, license } = manifestOf(path)
   const purl = `pkg:npm/${name.replace('@', '%40')}@${version}`
   return { type: 'library', name, version, purl, licenses: [{ expression: license }] }

@@ -8,16 +8,16 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 
 /** `libraries` has the version of each dependency. */
-export function writeArchive(folder, libraries) {
-  const paths = readdirSync(folder, { recursive: true })
+export function writeArchive(folder: string, libraries: Record<string, string>): void {
+  const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .map(path => path.replaceAll('\\', '/'))
     .filter(path => path.endsWith('.js') || path.startsWith('console/'))
     .sort()
   const contents = paths.map(path => readFileSync(join(folder, path)))
-  const files = {}
+  const files: Record<string, number[]> = {}
   let position = 0
   for (const [index, bytes] of contents.entries()) {
-    files[paths[index]] = [position, bytes.length, crc32(bytes)]
+    files[paths[index]!] = [position, bytes.length, crc32(bytes)]
     position += bytes.length
   }
   const index = Buffer.from(JSON.stringify({ libraries, files }))

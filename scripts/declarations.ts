@@ -8,15 +8,14 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { build } from 'rolldown'
+import { build, type Plugin } from 'rolldown'
 import { dts } from 'rolldown-plugin-dts'
-import { entryPoints } from './entry-points.mjs'
+import { entryPoints } from './entry-points.ts'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
+const root = dirname(import.meta.dirname)
 
 /** Finds the declarations of a source file. This is much faster than the plugin, which knows many layouts. */
-const besideImporter = {
+const besideImporter: Plugin = {
   name: 'declarations of sources',
   resolveId: {
     order: 'pre',
@@ -25,7 +24,7 @@ const besideImporter = {
 }
 
 /** Writes the declarations into a folder. Throws if the sources have type errors, after tsc has printed them. */
-export async function writeDeclarations(folder) {
+export async function writeDeclarations(folder: string): Promise<void> {
   const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-declarations-'))
   try {
     const tsc = [

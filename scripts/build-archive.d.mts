@@ -1,1 +1,0 @@
-export function writeArchive(folder: string, libraries: Readonly<Record<string, string>>): void
