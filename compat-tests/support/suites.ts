@@ -26,7 +26,7 @@ const imports = (name: string) => (suite: string) =>
 export const isAlwaysRun = oneOf(
   'kafkajs/**',
   'gaps/**',
-  'embedded/**',
+  'embedded/{cluster,guides,*-recipe,orders,outage,registry,started-once,store-example}.test.ts',
   'raw-frames/**',
   'etcd/etcd3.test.ts',
   'registry/rest.test.ts',
