@@ -31,7 +31,6 @@ const CHECKS = new Map([
   ['bucket-events-dropped', 'notifications'],
   ['schemas-deleted', 'deleted schemas'],
   ['proxy-records-skipped', 'consumer instances'],
-  ['volume-cache-suspect', 'volume caches'],
   ['schema-id-reused', 'imported schemas'],
 ])
 const WARNING_MS = 3_600_000

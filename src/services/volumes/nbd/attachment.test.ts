@@ -19,7 +19,7 @@ async function rolesOf({ cluster }: NbdFixture): Promise<[number, number]> {
 test('a holder keeps the volume while it is connected, and its goodbye frees it at once', () => {
   const { lines, logger } = loggedLines()
   return playNbd(
-    async ({ open, cluster }) => {
+    async ({ open, cluster, volume }) => {
       const [first, early] = [await open('db/a'), await open('db/b')]
       await first.write(0, A)
       await cluster.pause(25_000)
@@ -28,6 +28,7 @@ test('a holder keeps the volume while it is connected, and its goodbye frees it 
       await early.closed
 
       await first.disconnect({ isHasty: true })
+      await volume.write('release', {})
       const second = await open('db/b')
       const last = second.write(0, B)
       await Promise.all([last, second.disconnect()])
@@ -36,7 +37,6 @@ test('a holder keeps the volume while it is connected, and its goodbye frees it 
         'info volume-attached: a has attached db',
         'info volume-detached: a has detached db',
         'info volume-attached: b has attached db',
-        expect.stringContaining('warn volume-cache-suspect: b is writing to db'),
         'info volume-detached: b has detached db',
       ])
     },
@@ -154,18 +154,28 @@ test.each([
 )
 
 test.each([
-  ['destroy', true],
-  ['disconnect', false],
-] as const)('a holder has only read, and returns after another has written: %s warns: %s', (leave, warns) =>
-  playNbd(async ({ open, cluster }) => {
-    const idle = await open('db/b')
-    await idle.read(0, 1)
-    await idle[leave]()
-    const writer = await open('db/a')
-    await writer.write(0, A)
-    await writer.disconnect()
-    await (await open('db/b')).write(1, B)
-    const checks = cluster.brokers.get(1)!.health()
-    expect(checks.some(({ name }) => name === 'volume caches')).toBe(warns)
-  }),
+  ['before the writer', 'reads', 'destroy', /^ERR_POLICY .*loggerhead volume release/],
+  ['before the writer', 'reads', 'disconnect', /^ok/],
+  ['beside the writer', 'reads', 'destroy', /^ERR_POLICY .*loggerhead volume release/],
+  ['beside the writer', 'reads', 'disconnect', /^ok/],
+  ['beside the writer', 'waits', 'destroy', /^ok/],
+] as const)(
+  'a holder connects %s, %s, misses a write, and returns after a %s: %s',
+  (when, does, leave, outcome) =>
+    playNbd(async ({ open, volume }) => {
+      const writer = await open('db/a')
+      if (when === 'beside the writer') await writer.write(0, B)
+      const idle = await open('db/b')
+      if (does === 'reads') await idle.read(0, 1)
+      await writer.write(0, A)
+      await writer.disconnect()
+      await idle[leave]()
+      const write = async () => (await open('db/b')).write(1, B)
+      const { fenced } = await volume.write('describe', {})
+      const result = await outcomeOf(write())
+      expect(result).toMatch(outcome)
+      expect(fenced).toEqual(result === 'ok' ? [] : ['b'])
+      await volume.write('release', {})
+      await write()
+    }),
 )

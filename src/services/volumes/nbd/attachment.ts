@@ -55,24 +55,16 @@ export class NbdAttachment {
     })
   }
 
-  /** Ends the attachment, even if the client has gone. Without a leader, its lease runs out instead. */
   async detach(): Promise<void> {
-    const { host, stopping } = this.#session
     this.#renewal?.cancel()
     this.#renewal = undefined
-    const deadline = host.clock.mono() + DETACH_MS
-    const attempt = async () => {
-      if (host.clock.mono() > deadline) return
-      await this.#volume.write('detach', this.#claim)
-      if (this.#isAttached) this.#log({ event: 'volume-detached' }, 'detached')
-    }
-    await retryUntilLeader(host.clock, stopping, attempt).catch(() => {})
+    const isDetached = await sendGoodbye(this.#session, this.#volume, this.#claim)
+    if (isDetached && this.#isAttached) this.#log({ event: 'volume-detached' }, 'detached')
   }
 
   async #attach(): Promise<number> {
-    const { epoch, mayBeStale } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
+    const { epoch } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
     if (!this.#isAttached) this.#log({ event: 'volume-attached' }, 'attached')
-    if (mayBeStale) this.#warnOfCache()
     this.#isAttached = true
     return epoch
   }
@@ -98,17 +90,24 @@ export class NbdAttachment {
     this.#renewal = session.host.clock.after(RENEWAL_MS, renew, 'volume-renewal')
   }
 
-  #warnOfCache(): void {
-    const [volume, holder] = [this.#volume.name, this.#claim.holder]
-    const text =
-      `${holder} is writing to ${volume}, which has changed since that holder lost a connection. If its ` +
-      'client reconnected automatically, its cache is stale: unmount the volume and check its file system'
-    this.#session.host.logger.warn({ event: 'volume-cache-suspect', volume, holder }, text)
-  }
-
   #log(event: LogFields, verb: string): void {
     const { host, client } = this.#session
     const [volume, holder] = [this.#volume.name, this.#claim.holder]
     host.logger.info({ ...event, volume, holder, client: client.host }, `${holder} has ${verb} ${volume}`)
   }
+}
+
+/** Detaches a connection, even if its client has gone. Returns false if there was no leader in time. */
+export function sendGoodbye(
+  { host, stopping }: NbdSession,
+  volume: Volume,
+  claim: VolumeClaim,
+): Promise<boolean> {
+  const deadline = host.clock.mono() + DETACH_MS
+  const attempt = async () => {
+    if (host.clock.mono() > deadline) return false
+    await volume.write('detach', claim)
+    return true
+  }
+  return retryUntilLeader(host.clock, stopping, attempt).catch(() => false)
 }

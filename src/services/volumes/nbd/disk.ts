@@ -15,6 +15,7 @@ import { VOLUME_BLOCK_BYTES } from '../state/header.ts'
 import type { Volume, VolumeMachine } from '../state/machine.ts'
 import type { NbdAttachment } from './attachment.ts'
 import type { NbdSession } from './session.ts'
+import type { NbdStandby } from './standby.ts'
 
 /**
  * The bytes that a connection writes at a time. The writes share a sync, for which
@@ -33,6 +34,8 @@ export interface NbdExport {
   readonly snapshot?: number | undefined
   /** Undefined if the export is read-only. */
   readonly attachment?: NbdAttachment | undefined
+  /** Set if it is read-only because of another holder. */
+  readonly standby?: NbdStandby | undefined
 }
 
 type Reader = BlobReader<VolumeMachine>
@@ -112,6 +115,7 @@ export class VolumeDisk {
       return this.#export.volume.open()
     }
     return this.#session.hold(async () => {
+      if (this.#export.standby) await this.#export.standby.prepareRead()
       this.#nextView ??= { opened: nextTurn(this.#session.host.clock).then(open), users: 0 }
       const shared = this.#nextView
       shared.users++

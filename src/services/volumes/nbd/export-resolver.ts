@@ -15,6 +15,7 @@ import type { VolumeMachine } from '../state/machine.ts'
 import { NbdAttachment } from './attachment.ts'
 import type { NbdExport } from './disk.ts'
 import type { NbdSession } from './session.ts'
+import { NbdStandby } from './standby.ts'
 
 export class ExportResolver {
   readonly #volumes: BlobLogs<VolumeMachine>
@@ -37,7 +38,8 @@ export class ExportResolver {
     if (!holder || !session.allows('WRITE', name, command === 'probe'))
       return { volume, ...(await session.hold(() => volume.read('inspect', { address, snapshot }))) }
     for (const [left, id] of [...this.#leaving]) if (id === volume.id) await left
-    const { size, connection } = await session.hold(() => volume.write(command, { holder, address }))
+    const { size, connection, isHeld } = await session.hold(() => volume.write(command, { holder, address }))
+    if (isHeld) return { volume, size, standby: new NbdStandby(session, volume, holder) }
     if (connection === undefined) return { volume, size }
     const attachment = new NbdAttachment(session, volume, { holder, connection, address })
     if (command === 'open') attachment.renewSoon()
@@ -59,9 +61,10 @@ export class ExportResolver {
   }
 
   /** Detaches after `drained`. QEMU does not wait for that before its next process connects. */
-  async leave({ volume, attachment }: NbdExport, drained: Promise<void>): Promise<void> {
-    if (!attachment) return drained
-    const left = drained.then(() => attachment.detach())
+  async leave({ volume, attachment, standby }: NbdExport, drained: Promise<void>): Promise<void> {
+    const leaving = attachment ?? standby
+    if (!leaving) return drained
+    const left = drained.then(() => leaving.detach())
     this.#leaving.set(left, volume.id)
     await left
     this.#leaving.delete(left)

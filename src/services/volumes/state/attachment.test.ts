@@ -69,7 +69,7 @@ test.each([
   ],
   [
     'a connection cannot attach if another holder has written since it was opened',
-    'wait, wait, open b1, attach a1, write a1, detach a1, attach b1 Fenced, open b2, attach b2',
+    'wait, wait, open b1, attach a1, write a1, detach a1, attach b1 Fenced, detach b1, open b2, attach b2',
   ],
   [
     'an operator can take the volume from its holder',
@@ -77,7 +77,20 @@ test.each([
   ],
   [
     'a rollback waits for the holder, and no earlier connection writes after it',
-    'rollback s InUse, open a2, detach a1, rollback s, attach a2 Fenced, open a3, attach a3',
+    'rollback s InUse, open a2, detach a1, rollback s, attach a2 Fenced, open a3 Fenced, release, open a3, attach a3',
+  ],
+  [
+    'a holder that has never written stays out if it has missed a write, until it is released',
+    'detach a1, open b1, open a2, attach a2, detach a2, open b2 Fenced, release, open b2, attach b2',
+  ],
+  ['a holder that has missed nothing may reconnect', 'detach a1, open b1, open a2, open b2, attach b2'],
+  [
+    'a late goodbye does not speak for the next connection',
+    'open a2, detach a1, open b1, attach b1, detach b1, open a3 Fenced',
+  ],
+  [
+    'a forced release fences no idle holder, until the next write',
+    'wait, wait, open b1, release forced, open b2, open c1, attach c1, detach c1, open b3 Fenced',
   ],
   [
     'a new address list applies to an attached connection',
