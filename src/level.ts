@@ -14,9 +14,8 @@ import {
   AbstractSnapshot,
   AbstractValueIterator,
 } from 'abstract-level'
-import { bytes } from './store/encodings.ts'
 import { type IteratorRange, RangeReader } from './store/level/range-reader.ts'
-import type { EngineName, StoreOptions } from './store/open.ts'
+import { type EngineName, RAW, type StoreOptions } from './store/open.ts'
 import type { Store, StoreOperation, StoreSnapshot } from './store/store.ts'
 import type { Results, ReadOptions as StoreReadOptions } from './store/store-view.ts'
 import { openStore, StoreError, type StoreErrorCode } from './store.ts'
@@ -36,7 +35,6 @@ export interface LevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<
 }
 
 type Bytes = Buffer
-const ENCODINGS = { keys: bytes, values: bytes }
 type View = Pick<Store<Bytes, Bytes>, 'get' | 'getMany' | 'entries' | 'keys' | 'values'>
 
 interface ReadOptions extends IteratorRange {
@@ -102,14 +100,14 @@ export class Level<K = string, V = string> extends AbstractLevel<Buffer | Uint8A
   /** Opens the store. `options` can also have options for other databases, which have no effect. */
   async _open(options: LevelOpenOptions): Promise<void> {
     if (this.#location === undefined) {
-      this.#store ??= await openStore(undefined, ENCODINGS) // a database in memory can be opened again
+      this.#store ??= await openStore(undefined, RAW) // a database in memory can be opened again
       return
     }
     const { createIfMissing = true, errorIfExists = false, readOnly = false, cacheSize } = options
     const chosen: StoreOptions = { createIfMissing, errorIfExists, readOnly }
     if (this.#engine !== undefined) chosen.engine = this.#engine
     if (cacheSize !== undefined) chosen.cacheBytes = cacheSize
-    this.#store = await withLevelCode(() => openStore(this.#location, { ...ENCODINGS, ...chosen }))
+    this.#store = await withLevelCode(() => openStore(this.#location, { ...RAW, ...chosen }))
   }
 
   async _close(): Promise<void> {

@@ -2,7 +2,7 @@
 import { rejectArgument, requireOptions } from './base/arguments.ts'
 import { NodeClock } from './base/node/node-clock.ts'
 import { NodeDisk } from './base/node/node-disk.ts'
-import { type Encoding, requireEncoding, text } from './store/encodings.ts'
+import { type Encoding, requireEncoding } from './store/encodings.ts'
 import { openStoreIn, openStoreInMemory, optionNames, type StoreOptions } from './store/open.ts'
 import type { Store } from './store/store.ts'
 
@@ -13,13 +13,13 @@ export type { Store, StoreOperation, StoreSnapshot, WriteOptions } from './store
 export { StoreError, type StoreErrorCode } from './store/store-error.ts'
 export type { Range, ReadOptions, Results } from './store/store-view.ts'
 
-/** The `keys` option of `openStore`. Without it, keys are strings. */
+/** The `keys` option of `openStore`. The default is the recorded encoding, or `text`. */
 export interface KeysOption<K> {
   /** The key encoding, which also determines the sort order. */
   keys: Encoding<K>
 }
 
-/** The `values` option of `openStore`. Without it, values are strings. */
+/** The `values` option of `openStore`. The default is the recorded encoding, or `text`. */
 export interface ValuesOption<V> {
   values: Encoding<V>
 }
@@ -27,6 +27,8 @@ export interface ValuesOption<V> {
 /**
  * Opens the store in a directory, creating it if necessary. Without a directory, the data is kept in memory
  * until the process exits. Rejects with a `StoreError` if the directory cannot be used.
+ *
+ * A store remembers the encodings with which it was created, and refuses others.
  *
  * @example
  * ```ts
@@ -55,8 +57,9 @@ export async function openStore(
   options: StoreOptions & Partial<KeysOption<unknown> & ValuesOption<unknown>> = {},
 ): Promise<Store<unknown, unknown>> {
   requireOptions(options, [...optionNames, 'keys', 'values'], 'openStore')
-  const { keys = text, values = text, ...rest } = options
-  for (const [name, encoding] of Object.entries({ keys, values })) requireEncoding(name, encoding)
+  const { keys, values, ...rest } = options
+  for (const [name, encoding] of Object.entries({ keys, values }))
+    if (encoding !== undefined) requireEncoding(name, encoding)
   if (folder === undefined) return openStoreInMemory({ keys, values }, rest)
   if (typeof folder !== 'string' || folder === '') rejectArgument('the directory', folder, 'a path')
   return openStoreIn({ disk: new NodeDisk(), clock: new NodeClock(), folder }, { keys, values }, rest)

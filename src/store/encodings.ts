@@ -44,6 +44,9 @@ type FirstParts<K extends readonly unknown[]> = K extends readonly [infer First,
   ? readonly [] | readonly [First, ...FirstParts<Rest>]
   : readonly []
 
+/** The name under which a store records an encoding. That of a tuple is the list of its parts. */
+export type EncodingName = 'text' | 'bytes' | 'number' | 'json' | 'custom' | readonly EncodingName[]
+
 /** Encodes strings as UTF-8. */
 export const text: Encoding<string> = {
   encode(value) {
@@ -54,7 +57,12 @@ export const text: Encoding<string> = {
       throw new TypeError('the text has an unpaired surrogate, which UTF-8 cannot encode')
     return Buffer.from(value)
   },
-  decode: bytes => bytes.toString(),
+  decode(encoded) {
+    const decoded = encoded.toString()
+    // Bytes that are not UTF-8 become the replacement character.
+    if (decoded.includes('\ufffd') && !encoded.equals(Buffer.from(decoded))) refuseBytes(encoded)
+    return decoded
+  },
 }
 
 /** Stores buffers unchanged. */
@@ -78,14 +86,14 @@ export const bytes: Encoding<Buffer> = {
  * ```
  */
 export function json<T = unknown>(): Encoding<T> {
-  return {
+  return named<T>('json', {
     encode(value) {
       const encoded = JSON.stringify(value)
       if (encoded === undefined) throw new TypeError(`JSON cannot represent ${String(value)}`)
       return Buffer.from(encoded)
     },
     decode: value => JSON.parse(value.toString()) as T,
-  }
+  })
 }
 
 /** Encodes numbers, including fractions and negative numbers, so that they sort numerically. */
@@ -134,7 +142,7 @@ export function tuple<const Parts extends readonly Encoding<unknown>[]>(
   const encodings = parts as readonly Encoding<unknown>[]
   const encodeParts = (values: readonly unknown[]) =>
     Buffer.concat(values.map((value, i) => delimited(encodings[i]!, encodings[i]!.encode(value))))
-  return {
+  return named<ValuesOf<Parts>>(encodings.map(nameOf), {
     encode(values) {
       if (!Array.isArray(values) || values.length !== parts.length)
         throw new TypeError(`a key must be an array of ${parts.length} parts`)
@@ -157,7 +165,30 @@ export function tuple<const Parts extends readonly Encoding<unknown>[]>(
         return encoding.decode(byteLength === undefined ? unescapeZeros(part) : part)
       }) as ValuesOf<Parts>
     },
-  }
+  })
+}
+
+/** A property would also name a custom encoding that is made by spreading a built-in one. */
+const names = new WeakMap<object, EncodingName>([
+  [text, 'text'],
+  [bytes, 'bytes'],
+  [number, 'number'],
+])
+
+function named<T>(name: EncodingName, encoding: Encoding<T>): Encoding<T> {
+  names.set(encoding, name)
+  return encoding
+}
+
+export function nameOf(encoding: object): EncodingName {
+  return names.get(encoding) ?? 'custom'
+}
+
+/** Returns the encoding with a name, or undefined if it or one of its parts is a custom one. */
+export function findBuiltIn(name: EncodingName): Encoding<unknown> | undefined {
+  if (typeof name === 'string') return { text, bytes, number, json: json(), custom: undefined }[name]
+  const parts = name.map(findBuiltIn)
+  return parts.every(part => part !== undefined) ? tuple(...parts) : undefined
 }
 
 /**

@@ -16,7 +16,8 @@ import { TREE_FILE } from '../storage/btree/page-file.ts'
 import { findEngine, findEngineLeftovers } from '../storage/directory/engine-kind.ts'
 import type { KeyValueEngine } from '../storage/engine.ts'
 import { MANIFEST_NAME } from '../storage/lsm/manifest.ts'
-import type { Encoding } from './encodings.ts'
+import { bytes } from './encodings.ts'
+import { chooseEncodings, type GivenEncodings, readEncodings, recordEncodings } from './recorded-encodings.ts'
 import { Store } from './store.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 import { StoreState } from './store-view.ts'
@@ -72,13 +73,16 @@ const HARMLESS = new Set(['.lock', '.lock-holder', `${TREE_FILE}.tmp`, `${MANIFE
 /** Files by which other stores are recognized, with the names of their programs. */
 const OTHER_PROGRAMS = { CURRENT: 'LevelDB', 'data.mdb': 'LMDB', 'meta.properties': 'a Kafka broker' }
 
+/** Opens any store as bytes, and neither reads nor records its encodings. For callers that have their own. */
+export const RAW = { keys: { ...bytes }, values: bytes }
+
 export async function openStoreIn<K, V>(
-  { disk, clock, folder: given }: Place,
-  encodings: { keys: Encoding<K>; values: Encoding<V> },
+  { disk, clock, folder }: Place,
+  given: GivenEncodings<K, V>,
   options: StoreOptions,
 ): Promise<Store<K, V>> {
   requireValues(options)
-  const place = { disk, clock, folder: disk.absolute(given) }
+  const place = { disk, clock, folder: disk.absolute(folder) }
   const { readOnly = false, durable: isDurable = true } = options
   const state = new StoreState()
   const ends: (() => unknown)[] = []
@@ -100,6 +104,8 @@ export async function openStoreIn<K, V>(
     if (lock) ends.push(() => lock.release())
     // Another process may have created the store before this one got the lock.
     const kind = await chooseEngine(place, options.engine)
+    const recorded = Object.is(given.keys, RAW.keys) ? undefined : await readEncodings(place)
+    const encodings = chooseEncodings(place.folder, given, recorded)
     if (readOnly) {
       const overlay = new OverlayDisk(disk)
       ends.push(() => overlay.close())
@@ -118,6 +124,11 @@ export async function openStoreIn<K, V>(
       require: () => state.requireUnrefused(),
     })
     const engine = await openEngine(kind, { ...place, disk: guarded }, options, false)
+    if (recorded)
+      await recordEncodings({ ...place, disk: guarded }, engine, given, recorded).catch(async error => {
+        await engine.close()
+        throw error
+      })
     return new Store({ ...encodings, engine, state, isDurable, end })
   } catch (error) {
     await end()
@@ -138,7 +149,7 @@ function requireValues({ engine, cacheBytes = CACHE_BYTES }: StoreOptions): void
 
 /** Opens a store that ends with the process. */
 export async function openStoreInMemory<K, V>(
-  encodings: { keys: Encoding<K>; values: Encoding<V> },
+  given: GivenEncodings<K, V>,
   { readOnly = false, createIfMissing = true }: StoreOptions = {},
 ): Promise<Store<K, V>> {
   if (readOnly || !createIfMissing)
@@ -149,7 +160,7 @@ export async function openStoreInMemory<K, V>(
   const { openMemoryEngine } = await import('../storage/engine/memory-engine.ts')
   const state = new StoreState()
   return new Store({
-    ...encodings,
+    ...chooseEncodings('memory', given),
     engine: openMemoryEngine(),
     state,
     isDurable: false,

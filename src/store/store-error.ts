@@ -19,6 +19,8 @@ export type StoreErrorCode =
   | 'EXISTS'
   /** The directory contains another program's files, or a store with a different engine. */
   | 'OTHER_FILES'
+  /** The `keys` or `values` option differs from the store's encoding, or a custom encoding is missing. */
+  | 'OTHER_ENCODING'
   /** The store was opened read-only. */
   | 'READ_ONLY'
   /** A file is corrupt. Nothing in the directory was changed. */

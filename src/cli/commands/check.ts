@@ -11,6 +11,7 @@ import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 import { findEngine, findEngineLeftovers } from '../../storage/directory/engine-kind.ts'
+import { checkEncodings } from '../../store/recorded-encodings.ts'
 import { checkBlobLogs } from '../blob-check.ts'
 import { InputError } from '../failure.ts'
 import { asRootOption, leaveRoot, type RootOptions } from '../leave-root.ts'
@@ -53,6 +54,11 @@ async function check({ terminal, options }: CommandRun<CheckOptions>, dir: strin
   }
 }
 
+async function* checkStore(disk: Disk, folder: string): ReturnType<typeof checkEngine> {
+  yield* checkEncodings({ disk, folder })
+  yield* checkEngine(disk, folder)
+}
+
 /** Yields each finding, and then a summary with advice. */
 async function* reports(
   disk: Disk,
@@ -62,7 +68,7 @@ async function* reports(
   const { command: ownCommand } = terminal
   const counts = { damage: 0, missing: 0, note: 0 }
   const isEngine = ((await findEngine(disk, dir)) ?? (await findEngineLeftovers(disk, dir))) !== undefined
-  const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)
+  const findings = isEngine ? checkStore(disk, dir) : checkDirectory(disk, dir)
   let hasDamagedLog = false
   for await (const { kind, file, position, reason } of findings) {
     hasDamagedLog ||= !isEngine && kind === 'damage' && file.endsWith('.log')

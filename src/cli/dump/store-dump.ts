@@ -4,8 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import { type DumpLine, dumpLine } from '../../base/dump-line.ts'
 import { pairJson } from '../../client/records/record-json.ts'
-import { bytes } from '../../store/encodings.ts'
-import { openStoreIn } from '../../store/open.ts'
+import { openStoreIn, RAW } from '../../store/open.ts'
 import { printableBytes } from './log-dump.ts'
 
 export async function* describeStore(place: {
@@ -13,7 +12,7 @@ export async function* describeStore(place: {
   clock: Clock
   folder: string
 }): AsyncGenerator<DumpLine> {
-  const store = await openStoreIn(place, { keys: bytes, values: bytes }, { readOnly: true })
+  const store = await openStoreIn(place, RAW, { readOnly: true })
   try {
     for await (const [key, value] of store.entries()) {
       yield dumpLine('entry', pairJson({ key, value }), `${printableBytes(key)}: ${printableBytes(value)}`)
