@@ -9,6 +9,7 @@
  * - One GET serves all who wait for a chunk, and it goes on if nobody waits any more.
  * - A GET begins only when there is memory for it. A chunk keeps its memory until it is in the folder or was
  *   read to its end, or for a second. So many readers take turns, and do not evict each other's chunks.
+ * - A file goes after `FILE_MS`, however often it is read, because its records may have been deleted since.
  * - Nothing here is trusted. Readers check what they get, so the folder may be lost or damaged at any time.
  */
 import { LRUCache } from 'lru-cache'
@@ -61,6 +62,7 @@ const KEEP_MS = 1_000
 const KEEP_AHEAD_MS = 10_000
 /** The time after which a chunk leaves the memory although no other needs it. */
 const IDLE_MS = 30_000
+const FILE_MS = 10 * 60_000
 const TICK_MS = 250
 
 export class PieceCache {
@@ -70,6 +72,8 @@ export class PieceCache {
   /** The chunks in memory, oldest first. */
   readonly #held = new Map<string, Held>()
   readonly #files: LRUCache<string, string>
+  /** The times at which the files were written, oldest first. */
+  readonly #writtenAt = new Map<string, number>()
   /** The line of the GETs that wait for memory. */
   readonly #line = new Semaphore(1)
   readonly #rate = new TokenBucket(1_000)
@@ -87,7 +91,10 @@ export class PieceCache {
   constructor(options: PieceCacheOptions) {
     const { disk, folder, folderBytes } = options
     this.#options = options
-    const dispose = (path: string) => this.#change(() => disk.remove(path))
+    const dispose = (path: string, key: string) => {
+      this.#writtenAt.delete(key)
+      this.#change(() => disk.remove(path))
+    }
     this.#files = new LRUCache({ maxSize: Math.max(1, folderBytes), dispose })
     this.#change(() => disk.removeDirectory(folder)) // a crash has left files that nobody knows
   }
@@ -267,13 +274,17 @@ export class PieceCache {
     if (bytes < 0) this.#wakeLine()
   }
 
-  /** Frees idle memory, empties the folder of a nearly full disk, and lets the line try again. */
+  /** Frees idle memory, removes old files, or all on a nearly full disk, and lets the line try again. */
   #tickLater(): void {
     const { clock, hasSpace } = this.#options
     const tick = () => {
       this.#timer = undefined
       for (const [key, { arrivedAt }] of this.#held)
         if (clock.mono() - arrivedAt >= IDLE_MS) this.#release(key)
+      for (const [key, writtenAt] of this.#writtenAt) {
+        if (clock.mono() - writtenAt < FILE_MS) break
+        this.#files.delete(key)
+      }
       if (!hasSpace()) this.#files.clear()
       this.#wakeLine()
       if (this.#held.size > 0 || this.#files.size > 0) this.#tickLater()
@@ -313,6 +324,8 @@ export class PieceCache {
       return disk.remove(path)
     }
     this.#files.set(key, path, { size: costOf(chunk) })
+    this.#writtenAt.set(key, this.#options.clock.mono())
+    if (!this.#isClosed) this.#tickLater()
   }
 
   async #readFile(key: string, at: number, into: Buffer): Promise<number> {

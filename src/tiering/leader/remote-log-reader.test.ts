@@ -188,6 +188,18 @@ test('the folder keeps its size, and is empty while the disk is nearly full', as
   expect(await disk.list(FOLDER)).toEqual([])
 })
 
+test('the folder loses a chunk after ten minutes, although it is still read', async () => {
+  const { clock, disk, offsetsAt, pass } = await readerOf([[1]])
+  for (const _ of [1, 2]) {
+    await offsetsAt(0)
+    await pass(0)
+    expect(await disk.list(FOLDER)).toHaveLength(1)
+    clock.freeze(5 * 60_000)
+    await pass(250)
+  }
+  expect(await disk.list(FOLDER)).toEqual([])
+})
+
 test('a changed offset, which the checksum of its batch misses, fails the read of that block only', async () => {
   const { store, reader, offsetsAt, pass } = await readerOf([times(4, BLOCK)])
   const [, piece] = [...store.objects].find(([name]) => name.endsWith('.log'))!
