@@ -3,6 +3,8 @@
  * `garbage-plan` chooses the segments. A record lives if a snapshot of the index points at it. Rewriting
  * keeps all offsets, so it changes no pointer.
  *
+ * A segment with deleted data is rewritten even if that frees little, when the `ErasureSchedule` allows it.
+ *
  * Invariants:
  * - The snapshot is synced. So after a crash, the index points at no removed record either.
  * - No view that is older than the snapshot is open.
@@ -20,6 +22,7 @@ import { batchBytesOf, isControl } from '../protocol/record-batch.ts'
 import type { CollectGarbage, LogCleaner, LogCollector } from '../storage/directory/log-cleaner.ts'
 import { retainRecords } from '../storage/log/compaction/cleaner-batch.ts'
 import type { CleaningResult } from '../storage/log/compaction/cleaner-run.ts'
+import { closeForRewrite, ErasureSchedule } from '../storage/log/compaction/erasure-schedule.ts'
 import {
   CleaningStoppedError,
   NoRoomError,
@@ -97,6 +100,9 @@ export class BlobGarbageCollector implements LogCollector {
   readonly #residues = new WeakMap<LogSegment, Residue>()
   /** For a damaged segment, a live record that cannot be read. */
   readonly #unreadable = new WeakMap<LogSegment, { key: Buffer; offset: number }>()
+  /** For a segment that may have dead data, the offset of the newest record that has caused this. */
+  readonly #deaths = new WeakMap<LogSegment, number>()
+  readonly #erasures = new ErasureSchedule()
   #mark: Mark | undefined
   #collecting: Promise<unknown> | undefined
   #timer: Timer | undefined
@@ -110,6 +116,13 @@ export class BlobGarbageCollector implements LogCollector {
     this.#changedAt = options.clock.mono()
     options.cleaner.collectors.set(options.partition.log.folder, this)
     this.#renewSpare()
+    const { partition, index } = options
+    // The index does not remember what was deleted before it was opened.
+    for (const segment of partition.log.segments) if (segment.sizeBytes > 0) this.#deaths.set(segment, -1)
+    index.onDeadData = (offset, cause) => {
+      const segment = findSegmentAt(partition.log.segments, offset)
+      if (segment) this.#deaths.set(segment, cause)
+    }
   }
 
   shrink(): void {
@@ -163,9 +176,13 @@ export class BlobGarbageCollector implements LogCollector {
       await log.rollEarly()
       this.#lookSoon()
     }
+    const erasable = await this.#findErasable(log)
     const end = Math.min(untouchableFrom, index.applied)
     const sealed = log.segments.filter(({ endOffset = Infinity }) => endOffset <= end)
-    const isDue = this.#plan(log, sealed) ?? (await this.#findSalvageable(log, sealed))
+    const isDue =
+      this.#plan(log, sealed) ??
+      sealed.find(one => one === erasable) ??
+      (await this.#findSalvageable(log, sealed))
     if (this.#isClosed) return undefined
     if (!this.#mark && isDue) {
       const moment = { applied: index.applied, lastView: views.lastId, live: index.live.copy() }
@@ -184,6 +201,7 @@ export class BlobGarbageCollector implements LogCollector {
       const collecting = this.#collect(
         { ...mark, log, rewriter, result },
         Math.min(options.floor, mark.applied),
+        erasable,
       )
       this.#collecting = collecting.catch(() => {})
       return collecting
@@ -214,7 +232,7 @@ export class BlobGarbageCollector implements LogCollector {
   }
 
   /** `floor` is the offset below which a full pass drops tombstones. */
-  async #collect(round: Round, floor: number): Promise<CleaningResult> {
+  async #collect(round: Round, floor: number, erasable: LogSegment | undefined): Promise<CleaningResult> {
     const { log, result } = round
     try {
       // A repair may have replaced a segment since the mark.
@@ -225,6 +243,7 @@ export class BlobGarbageCollector implements LogCollector {
         const segments = group.map(({ segment }) => segment)
         await this.#rewriteInRoom(round, segments, plan!.isFullPass ? floor : 0)
       }
+      if (erasable && known.includes(erasable) && !erasable.isDeleted) await this.#erase(round, erasable)
       const damaged = await this.#findSalvageable(log, known)
       if (damaged) await this.#salvage(round, damaged, floor)
       log.spareBytes = Math.min(
@@ -240,6 +259,36 @@ export class BlobGarbageCollector implements LogCollector {
     }
   }
 
+  /** Returns the segment whose dead data is due for erasure. If it is the active one, this closes it. */
+  async #findErasable(log: PartitionLog): Promise<LogSegment | undefined> {
+    const suspects = log.segments.filter(one => this.#deaths.has(one) && !log.damagedSegments.has(one))
+    const due = this.#erasures.findDue(suspects, this.#options.clock.mono())
+    if (due && log.isUsable) await closeForRewrite(log, due)
+    return due
+  }
+
+  async #erase(round: Round, segment: LogSegment): Promise<void> {
+    const { rewriter, view, result } = round
+    const { bytesAfter } = result
+    try {
+      let hasDeadData = false
+      for await (const { buffer, at } of rewriter.batchesOf(segment)) {
+        hasDeadData = await view.hasDeadData(buffer, at)
+        if (hasDeadData) break
+      }
+      if (hasDeadData) await this.#rewriteInRoom(round, [segment], 0)
+      else if (this.#deaths.get(segment)! < round.applied) this.#deaths.delete(segment)
+    } finally {
+      this.#erasures.recordTurn(segment, result.bytesAfter - bytesAfter, this.#options.clock.mono())
+    }
+  }
+
+  /** Lets a new segment take over the deaths from an offset on, whose data it may still have. */
+  #inheritDeaths(heir: LogSegment, old: readonly LogSegment[], from: number): void {
+    const newest = Math.max(...[heir, ...old].map(segment => this.#deaths.get(segment) ?? -Infinity))
+    if (newest >= from) this.#deaths.set(heir, newest)
+  }
+
   /** Rewrites a group as a whole, or piece by piece if the disk lacks the room for that. */
   async #rewriteInRoom(round: Round, group: readonly LogSegment[], tombstonesFrom: number): Promise<void> {
     const { rewriter } = round
@@ -248,8 +297,11 @@ export class BlobGarbageCollector implements LogCollector {
     } catch (error) {
       if (!(error instanceof NoRoomError)) throw error
     }
-    for (const segment of group)
-      for (const piece of await rewriter.split(segment)) await this.#rewrite(round, [piece], tombstonesFrom)
+    for (const segment of group) {
+      const pieces = await rewriter.split(segment)
+      for (const piece of pieces) this.#inheritDeaths(piece, [segment], -1)
+      for (const piece of pieces) await this.#rewrite(round, [piece], tombstonesFrom)
+    }
   }
 
   async #rewrite(
@@ -261,6 +313,7 @@ export class BlobGarbageCollector implements LogCollector {
     const { log, rewriter, live, result } = round
     const sieve = new Sieve(round.view, tombstonesFrom)
     const rewritten = await rewriter.rewrite(group, { ...how, keep: (buffer, at) => sieve.keep(buffer, at) })
+    this.#inheritDeaths(rewritten, group, round.applied)
     const { liveBytes, tombstoneBytes, firstLive } = sieve
     const countedFrom = firstLive === undefined ? rewritten.baseOffset : live.startOf(firstLive)
     // A counter can lag behind the snapshot. The segment must not look dead because of that.

@@ -18,7 +18,8 @@ import { crc32c } from '../base/crc32c.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { isTransactionMarker, type LoggedRecord } from '../protocol/logged-entry.ts'
-import { batchBytesOf, lastOffsetOf } from '../protocol/record-batch.ts'
+import { readRecords } from '../protocol/record.ts'
+import { batchBytesOf, isControl, lastOffsetOf } from '../protocol/record-batch.ts'
 import type { CommittedPart } from '../state-machines/replicated-log.ts'
 import { borrowedEntryOf } from '../storage/engine/chunked-scan.ts'
 import { compareKeys, compareRanges, successorOf } from '../storage/engine/key-order.ts'
@@ -79,6 +80,8 @@ export class BlobIndex {
   readonly current: IndexView
   /** Number of times that offsets were missing. Compaction may have removed records there. */
   holes = 0
+  /** Called when the record at `cause` replaces or deletes the data record at `offset`. */
+  onDeadData: (offset: number, cause: number) => void = () => {}
   /** Shared by the snapshots of one state. Undefined while the engine changes to the next one. */
   #recent: RecentValues | undefined = new Map()
   readonly #options: BlobIndexOptions
@@ -165,8 +168,10 @@ export class BlobIndex {
   #add(change: Change, record: LoggedRecord, key: Buffer, name: string, old: Buffer | undefined): void {
     const count = (start: number, bytes: number) =>
       change.liveBytes.set(start, (change.liveBytes.get(start) ?? 0) + bytes)
+    const isData = this.#options.isData(record.key)
     if (old) {
       const offset = offsetOf(old)
+      if (isData) this.onDeadData(offset, record.offset)
       count(offset < this.applied ? this.live.startOf(offset) : this.#stretchOf(offset), -sizeOf(old))
     }
     if (record.value === null) {
@@ -175,7 +180,6 @@ export class BlobIndex {
       return
     }
     const size = liveBytesOf(record.key, record.value)
-    const isData = this.#options.isData(record.key)
     const batch = isData ? change.batchOf(record.offset) : undefined
     const value = Buffer.allocUnsafe(POINTER_BYTES + (batch ? HINT_BYTES : isData ? 0 : record.value.length))
     value.writeUIntBE(record.offset, 0, 6)
@@ -334,6 +338,14 @@ export class IndexView implements BlobQueryView {
   async pointsAt(key: Buffer, offset: number): Promise<boolean> {
     const entry = await this.#entryOf(key)
     return entry !== undefined && offsetOf(entry) === offset
+  }
+
+  /** Returns whether a batch has data that was deleted or replaced. */
+  async hasDeadData(buffer: Buffer, at: number): Promise<boolean> {
+    if (isControl(buffer, at)) return false
+    for (const { key, value, offset } of readRecords(buffer, at))
+      if (key && value && this.#options.isData(key) && !(await this.pointsAt(key, offset))) return true
+    return false
   }
 
   /** Yields the live records from one offset up to, but without, another. It reads the whole index. */

@@ -23,7 +23,13 @@ const STEPS: ((world: LogWorld) => Promise<boolean> | Promise<void>)[] = [
   world => world.delete('blue'),
   world => world.create('blue', { syncEveryRecords: 1 }, 0),
   world => append(world, 'blue', 150),
+  async world => world.clock.pass(600),
+  world => world.settle(),
+  async world => world.clock.pass(30_000), // the deleted topic's records are erased, during the next appends
   world => append(world, 'red', 700, 700, 700, 700),
+  world => append(world, 'blue', 150),
+  world => world.settle(),
+  world => world.delete('blue'), // the stop erases these
   world => world.close(),
 ]
 

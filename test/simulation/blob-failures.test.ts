@@ -15,6 +15,7 @@ import { createBucket, deleteBucket } from '../../src/services/objects/store/buc
 import { bucketLogs } from '../../src/services/objects/topics.ts'
 import type { ServiceHost } from '../../src/services/service.ts'
 import { blobPartitionOf, blobReplicaOf, recordsOf } from '../support/checkers/blob-replicas.ts'
+import { filesWith } from '../support/checkers/folder-contents.ts'
 import { playS3 } from '../support/fixtures/s3-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { SLICE_STEP } from '../support/harness/effort.ts'
@@ -145,6 +146,32 @@ class Scene {
     await this.cluster.start(nodeId)
   }
 }
+
+test('a small deleted object leaves every file, also on a broker that restarts, and then the log rests', () =>
+  Scene.play(3, async scene => {
+    const { cluster } = scene
+    const bucket = await scene.bucket()
+    await scene.put(bucket, 'secret', 100)
+    await scene.put(bucket, 'kept', 100_000)
+    await bucket.write('deleteObject', { key: 'secret', cause })
+    await cluster.pause(3_000)
+    const [follower] = scene.followers
+    await scene.broker(follower!).close()
+    await cluster.start(follower!)
+    const pass = async (steps: number) => {
+      for (let i = 0; i < steps; i++) {
+        cluster.simulation.schedule.skip(59_000)
+        await cluster.pause(1_000)
+      }
+    }
+    await pass(15)
+    for (const { disk } of cluster.hosts.values())
+      expect(await filesWith('secret.secret.', disk, '/data')).toEqual([])
+    expect(await scene.get(await scene.bucket(), 'kept')).toBe(100_000)
+    await scene.put(await scene.bucket(), 'later', 100)
+    await pass(8)
+    expect(cluster.nodes.map(nodeId => scene.partition(nodeId).log.replacements)).toEqual([1, 1, 1])
+  }))
 
 test('of two large PUTs with If-None-Match, one fails, although the key was free when both began', () =>
   playS3(async s3 => {

@@ -7,6 +7,7 @@
  *   rewritten.
  * - A blob log knows itself which records are garbage, and its `LogCollector` rewrites it in the cleaner's
  *   turn.
+ * - Other logs also lose the records below their start that share a segment with later ones.
  * - Later rounds pass over a segment in which a round has found damage. If a log cannot be cleaned even then,
  *   the cleaner logs this once, and skips the log until it is repaired, or until the next start.
  * - On a full disk, a compacted log does not wait for its dirty ratio, nor for the end of its active segment.
@@ -30,6 +31,7 @@ import {
 } from '../log/compaction/compaction.ts'
 import { OffsetMap } from '../log/compaction/offset-map.ts'
 import { CleaningStoppedError, NoRoomError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
+import { StartEraser } from '../log/compaction/start-eraser.ts'
 import type { LogEnvironment } from '../log/log-environment.ts'
 import { type LogSegment, SegmentGoneError } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -55,7 +57,7 @@ export interface LogCleanerOptions {
   isFull?: (root: string) => boolean
 }
 
-/** Frees the space of a log with `isIndexed`. */
+/** Rewrites segments by other rules than those of compaction, such as the index of a blob log. */
 export interface LogCollector {
   /**
    * Returns the work that is due now, if any. `untouchableFrom` is the base offset of the first segment that
@@ -111,6 +113,7 @@ export class LogCleaner {
   keyBytesMax: number
   /** The collectors of the logs with `isIndexed`, by the name of the log's folder. */
   readonly collectors = new Map<string, LogCollector>()
+  readonly #startErasers = new WeakMap<PartitionLog, StartEraser>()
   readonly #uncleanable = new WeakSet<PartitionLog>()
   /** How far the rounds have come in a log whose `cleanedTo` waits at a damaged segment. */
   readonly #pastDamage = new WeakMap<PartitionLog, number>()
@@ -223,7 +226,8 @@ export class LogCleaner {
       if (directory.isOffline) continue
       for (const log of [...directory.logs]) {
         if (this.#isClosed) return false
-        if (log.settings.isIndexed && (await this.#collect({ log, directory }))) hasCollected = true
+        const collector = this.#collectorOf(log)
+        if (collector && (await this.#collect({ log, directory }, collector))) hasCollected = true
         const isFull = this.#options.isFull?.(directory.root) ?? false
         if (isFull) await this.#rollIfDue(log).catch(error => this.#report(log, directory, error))
         const plan = await this.#planFor(log, now).catch(error => this.#report(log, directory, error))
@@ -273,9 +277,16 @@ export class LogCleaner {
     await log.rollEarly()
   }
 
-  async #collect({ log, directory }: Place): Promise<boolean> {
-    const collector = this.collectors.get(log.folder)
-    if (!collector || !this.#isCleanable(log)) return false
+  #collectorOf(log: PartitionLog): LogCollector | undefined {
+    const { isIndexed, isBackground, tier } = log.settings
+    if (isIndexed) return this.collectors.get(log.folder)
+    // These move their start because the bucket, or a later part of the log, has the same data.
+    if (tier || isBackground || log.startOffset === 0) return undefined
+    return this.#startErasers.getOrInsertComputed(log, () => new StartEraser(log, this.#options.clock))
+  }
+
+  async #collect({ log, directory }: Place, collector: LogCollector): Promise<boolean> {
+    if (!this.#isCleanable(log)) return false
     const collect = await collector
       .prepare(log, untouchableFrom(log))
       .catch(error => this.#report(log, directory, error))

@@ -52,6 +52,7 @@ import {
   readDirectoryState,
 } from './directory-state.ts'
 import type { FolderIdentity } from './folder-identity.ts'
+import { JournalEraser } from './journal-eraser.ts'
 import { takeOffline, takeSharedOffline } from './offline-log.ts'
 import { type KeptStage, PartitionFolders } from './partition-folders.ts'
 import { releaseLog } from './release-log.ts'
@@ -120,6 +121,7 @@ export class LogDirectory {
   readonly #isRestored: boolean
   readonly #files: JournalFiles
   readonly journal: Journal
+  readonly #eraser: JournalEraser
   readonly #checkpoints: CheckpointWriter
   readonly #folders: PartitionFolders
   readonly #background: BackgroundWork
@@ -190,6 +192,7 @@ export class LogDirectory {
       fileBytes: Math.ceil(options.journalBytes / JOURNAL_FILES_MAX),
       filesMax: JOURNAL_FILES_MAX,
       intact: contents.damage ? {} : contents.intact,
+      used: contents.used,
       storeSizes: () => this.#checkpoints.storeJournalFiles(),
     })
     this.journal = new Journal({
@@ -204,6 +207,7 @@ export class LogDirectory {
       onPressure: () => this.#background.add(this.#checkpoints.request()),
     })
     this.#catalogue.writeTo(this.journal)
+    this.#eraser = new JournalEraser(this.journal, this.#files, () => this.checkpoint())
     this.#environment = {
       disk,
       clock,
@@ -638,6 +642,7 @@ export class LogDirectory {
         ? keep(keepAs)
         : this.#forget(replica, () => releaseLog(log, this.#environment.handles), followed),
     )
+    this.journal.markDeleted(log.identity)
     this.#background.add(this.#folders.removeDeleted())
   }
 
@@ -745,6 +750,7 @@ export class LogDirectory {
     this.#environment.pool.trim(now)
     this.#background.add(this.#sweep.writeOut())
     this.#background.add(this.journal.witness())
+    this.#background.add(this.#eraser.runIfDue(now, this.#environment.full !== undefined))
     await this.#sweep.syncDue(now, this.journal)
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.

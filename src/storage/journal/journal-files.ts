@@ -17,11 +17,15 @@
  *   or shorter is damage, and never the result of a crash.
  * - While a write bypasses the page cache, no other write to its file is under way or unsynced. Otherwise the
  *   operating system could write a cached page over a newer frame.
+ * - Only frames that a checkpoint has made unnecessary are erased, and no frame is written to a file during
+ *   its erasure. The trailer stays.
  */
 import { PAGE_BYTES } from '../../base/aligned-buffer.ts'
 import { type Disk, type File, hasCode, parentOf } from '../../base/disk.ts'
 import { alignedTo, SECTOR_BYTES } from '../frame.ts'
 import { FrameBuffer, type FramePlace } from './frame-buffer.ts'
+import type { LogIdentity } from './journal-entry.ts'
+import { JournalLayers } from './journal-layers.ts'
 import { END_MARK, type JournalSizes, TRAILER_BYTES } from './journal-trailer.ts'
 
 /** Name of the journal's folder in a log directory. */
@@ -46,6 +50,8 @@ interface JournalFile {
   direct?: File | undefined
   /** Sequence number of the last frame that was written to this file since startup; 0 if there is none. */
   lastSequence: number
+  readonly layers: JournalLayers
+  erasing?: Promise<void> | undefined
 }
 
 export interface JournalFilesOptions {
@@ -53,6 +59,8 @@ export interface JournalFilesOptions {
   filesMax: number
   /** The listed files that the start has found intact. */
   intact: JournalSizes
+  /** For each listed file, the position from which the start has found only zeros and the trailer. */
+  used: JournalSizes
   /** Stores `sizes` in the checkpoint. Must not wait for the journal. */
   storeSizes: () => Promise<void>
 }
@@ -64,13 +72,19 @@ export class JournalFiles {
   readonly #filesMax: number
   readonly #firstBytes: number
   readonly #storeSizes: () => Promise<void>
+  readonly #used: JournalSizes
+  /** While this is true, a file with deleted records is erased before it is used again. */
+  isErasing = false
   #sizes: JournalSizes
   /** The value of `#sizes` that the checkpoint is known to have. */
   #storedSizes: JournalSizes
   readonly #free: JournalFile[] = []
   readonly #full: JournalFile[] = []
   #current: JournalFile | undefined
+  /** True if the next frame must go to another file, although the current one has room. */
+  #isEnding = false
   #position = 0
+  #releasedSequence = 0
   readonly #buffer = new FrameBuffer()
   #numberOfFiles = 0
   #nextNumber = 0
@@ -92,6 +106,7 @@ export class JournalFiles {
     this.#filesMax = options.filesMax
     this.#firstBytes = Math.min(FIRST_FILE_BYTES, this.#fileBytes)
     this.#storeSizes = options.storeSizes
+    this.#used = options.used
     const kept = Object.entries(options.intact).filter(([, sizeBytes]) => sizeBytes >= this.#firstBytes)
     this.#sizes = Object.fromEntries(kept)
     this.#storedSizes = this.#sizes
@@ -146,7 +161,8 @@ export class JournalFiles {
     const plain = await this.#disk.open(path, { mode: 'write' })
     const sizeBytes = this.#sizes[name] ?? Math.floor((await plain.size()) / SECTOR_BYTES) * SECTOR_BYTES
     const dsync = await this.#disk.open(path, { mode: 'write', dsync: true })
-    return { name, sizeBytes, plain, dsync, lastSequence: 0 }
+    const layers = new JournalLayers(this.#used[name] ?? sizeBytes - TRAILER_BYTES)
+    return { name, sizeBytes, plain, dsync, lastSequence: 0, layers }
   }
 
   async #remove(file: JournalFile): Promise<void> {
@@ -241,13 +257,17 @@ export class JournalFiles {
   }
 
   get bytes(): number {
-    let bytes = this.#current?.sizeBytes ?? 0
-    for (const file of [...this.#free, ...this.#full]) bytes += file.sizeBytes
-    return bytes
+    return this.#all.reduce((bytes, file) => bytes + file.sizeBytes, 0)
+  }
+
+  get #all(): JournalFile[] {
+    return [...this.#free, ...this.#full, ...(this.#current ? [this.#current] : [])]
   }
 
   hasRoom(frameBytes: number): boolean {
-    return this.#current !== undefined && this.#position + frameBytes <= roomOf(this.#current)
+    return (
+      this.#current !== undefined && !this.#isEnding && this.#position + frameBytes <= roomOf(this.#current)
+    )
   }
 
   /** Reserves space for the next frame in the current file. The memory of the previous frame is reused. */
@@ -256,8 +276,55 @@ export class JournalFiles {
     const position = this.#position
     this.#position += frameBytes
     file.lastSequence = sequence
+    file.layers.extendTo(this.#position)
     if (this.#position > file.sizeBytes / 2) this.#prepareNext()
     return this.#buffer.place(position, frameBytes, roomOf(file))
+  }
+
+  /** Notes that the frame which was taken last has records of a log from this offset on. */
+  recordBatches(log: LogIdentity, offset: number): void {
+    this.#current!.layers.add(log, offset)
+  }
+
+  /** Notes that records of a log below this offset were deleted. */
+  markDeleted(log: LogIdentity, endOffset: number): void {
+    if (this.#disk.durability === 'none') return // there are no files that anybody could read
+    for (const file of this.#all) file.layers.markDeleted(log, endOffset)
+  }
+
+  /** Whether any file may have deleted records. */
+  get hasDeleted(): boolean {
+    return this.#all.some(file => file.layers.hasDeleted)
+  }
+
+  get hasDeletedInFull(): boolean {
+    return this.#full.some(file => file.layers.hasDeleted)
+  }
+
+  /**
+   * Lets the next frame begin another file, if the current one may have deleted records. Returns false if
+   * it has none, or if the disk has no room for another file.
+   */
+  async endUseIfDeleted({ mayAllocate }: { mayAllocate: boolean }): Promise<boolean> {
+    const file = this.#current
+    if (!file?.layers.hasDeleted) return false
+    if (mayAllocate) this.#prepareNext()
+    await this.#preparing
+    const hasNext = this.#free.some(({ name }) => name in this.#storedSizes)
+    if (file !== this.#current || !hasNext) return false
+    this.#isEnding = true
+    return true
+  }
+
+  /** Overwrites the deleted records in the free files with zeros. */
+  async eraseFree(): Promise<void> {
+    for (const file of [...this.#free]) if (this.#free.includes(file)) await erase(file)
+  }
+
+  /** Does the same in all files that the last checkpoint does not need. No frame may follow. */
+  async eraseAtEnd(): Promise<void> {
+    await this.#witnessing
+    for (const file of this.#all) if (file.lastSequence <= this.#releasedSequence) await erase(file)
   }
 
   /**
@@ -288,11 +355,13 @@ export class JournalFiles {
     for (;;) {
       await this.#preparing
       if (this.#failure) throw this.#failure
-      const fitting = this.#free.findIndex(file => roomOf(file) >= frameBytes)
-      if (fitting >= 0) {
-        await this.#list([this.#free[fitting]!])
-        await this.#openDirect(this.#free[fitting]!)
-        this.#use(this.#free.splice(fitting, 1)[0]!)
+      const next = this.#free.find(file => roomOf(file) >= frameBytes)
+      if (next) {
+        await this.#list([next])
+        await this.#openDirect(next)
+        while (next.erasing || (this.isErasing && next.layers.hasDeleted)) await erase(next)
+        this.#free.splice(this.#free.indexOf(next), 1)
+        this.#use(next)
         return
       }
       if (this.#numberOfFiles < this.#filesMax) {
@@ -328,6 +397,7 @@ export class JournalFiles {
    * Marks the full files that contain only such frames as free.
    */
   release(sequence: number): void {
+    this.#releasedSequence = sequence
     while (this.#full.length > 0 && this.#full[0]!.lastSequence <= sequence)
       this.#free.push(this.#full.shift()!)
     this.#wake()
@@ -348,13 +418,16 @@ export class JournalFiles {
     await this.#advancing?.catch(() => {})
     await this.#preparing
     await this.#syncing.catch(() => {})
-    const files = [...this.#free, ...this.#full, ...(this.#current ? [this.#current] : [])]
-    await Promise.all(files.flatMap(file => [file.plain.close(), file.dsync?.close(), file.direct?.close()]))
+    await Promise.all(
+      this.#all.flatMap(file => [file.plain.close(), file.dsync?.close(), file.direct?.close()]),
+    )
   }
 
   #use(file: JournalFile): void {
     this.#current = file
     this.#position = 0
+    this.#isEnding = false
+    file.layers.beginUse()
   }
 
   #prepareNext(): void {
@@ -380,7 +453,7 @@ export class JournalFiles {
       await extend(plain, 0, sizeBytes)
       await this.#disk.syncDirectory(this.#folder)
       const dsync = await this.#disk.open(path, { mode: 'write', dsync: true })
-      return { name, sizeBytes, plain, dsync, lastSequence: 0 }
+      return { name, sizeBytes, plain, dsync, lastSequence: 0, layers: new JournalLayers() }
     } catch (error) {
       this.#numberOfFiles--
       // Errors are ignored here. If the unfinished file cannot be removed, it only wastes disk space.
@@ -409,12 +482,29 @@ function roomOf({ sizeBytes }: JournalFile): number {
 async function extend(file: File, from: number, sizeBytes: number): Promise<void> {
   const to = sizeBytes - END_MARK.length
   // The start waits for the first file.
-  const zeros = Buffer.alloc(sizeBytes <= FIRST_FILE_BYTES ? to - from : ZEROS_BYTES)
+  await writeZeros(file, from, to, sizeBytes <= FIRST_FILE_BYTES ? to - from : ZEROS_BYTES)
+  await file.write(to, [END_MARK])
+  await file.sync()
+}
+
+/** Durably overwrites the deleted records of a file, or joins the erasure that is under way. */
+async function erase(file: JournalFile): Promise<void> {
+  const { plain, layers } = file
+  if (!file.erasing && !layers.hasDeleted) return
+  // Even after a failed write, no zeros may wait in the page cache for the next direct write.
+  file.erasing ??= layers
+    .erase((from, to) => writeZeros(plain, from, to, ZEROS_BYTES).finally(() => plain.sync()))
+    .finally(() => {
+      file.erasing = undefined
+    })
+  await file.erasing
+}
+
+async function writeZeros(file: File, from: number, to: number, bytesAtOnce: number): Promise<void> {
+  const zeros = Buffer.alloc(bytesAtOnce)
   for (let at = from; at < to; at += zeros.length) {
     await file.write(at, [zeros.subarray(0, Math.min(zeros.length, to - at))])
   }
-  await file.write(to, [END_MARK])
-  await file.sync()
 }
 
 function journalFileName(number: number): string {

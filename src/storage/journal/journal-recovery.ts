@@ -12,10 +12,11 @@ import { forEachConcurrently } from '../../base/semaphore.ts'
 import { type FrameHeader, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { identityKey, type JournalEntry, journalEntriesOf, paddedFrameBytes } from './journal-entry.ts'
 import { listJournalFiles } from './journal-files.ts'
-import { findLostEnd, type JournalSizes } from './journal-trailer.ts'
+import { findLostEnd, type JournalSizes, TRAILER_BYTES } from './journal-trailer.ts'
 
 /** The journal bypasses the page cache, so a start waits for the disk. It checks other files meanwhile. */
 const FILES_AT_ONCE = 3
+const ZEROS = Buffer.alloc(16 << 10)
 
 export interface JournalContents {
   /** Entries of each replica, oldest first. The keys of the map come from `identityKey`. */
@@ -37,6 +38,8 @@ export interface JournalContents {
   damage: CorruptionError | undefined
   /** The listed files that still have their end. */
   intact: JournalSizes
+  /** For each of them, a position from which it has only zeros and the trailer. */
+  used: JournalSizes
 }
 
 /** What a checkpoint says about the journal. */
@@ -75,6 +78,7 @@ export async function readJournal(
   const missing = Object.keys(journalFiles).filter(name => !names.includes(name))
   const damages = missing.map(name => new CorruptionError(`${folder}/${name}`, 0, 'it is missing'))
   const intact: Record<string, number> = {}
+  const used: Record<string, number> = {}
   const check = (name: string, buffer: Buffer) => {
     const file = `${folder}/${name}`
     requireKnownVersion(buffer, file)
@@ -84,8 +88,9 @@ export async function readJournal(
     const sizeBytes = journalFiles[name]
     if (sizeBytes === undefined) return
     const damage = findLostEnd(file, buffer, sizeBytes)
-    if (damage) damages.push(damage)
-    else intact[name] = sizeBytes
+    if (damage) return void damages.push(damage)
+    intact[name] = sizeBytes
+    used[name] = usedBytesOf(buffer.subarray(0, sizeBytes - TRAILER_BYTES))
   }
   // Files are checked in the order of their names, so that the same damage always gives the same error.
   let checked = Promise.resolve()
@@ -100,7 +105,15 @@ export async function readJournal(
   // A witness comes directly after the newest frame that it knows.
   frames.sort(({ header: a }, { header: b }) => newestOf(a) - newestOf(b) || b.sequence - a.sequence)
   const contents = collect(frames, afterSequence, folder, isCopy)
-  return { ...contents, intact, damage: (isClean ? undefined : damages[0]) ?? contents.damage }
+  return { ...contents, intact, used, damage: (isClean ? undefined : damages[0]) ?? contents.damage }
+}
+
+function usedBytesOf(bytes: Buffer): number {
+  for (let end = bytes.length; end > 0; end -= ZEROS.length) {
+    const last = bytes.subarray(Math.max(0, end - ZEROS.length), end)
+    if (!last.equals(ZEROS.subarray(0, last.length))) return end
+  }
+  return 0
 }
 
 /** Returns the sequence number of a frame. For a witness, it is that of the newest frame that it knows. */
@@ -117,8 +130,8 @@ function collect(
   afterSequence: number,
   folder: string,
   isCopy: boolean,
-): Omit<JournalContents, 'intact'> {
-  const contents: Omit<JournalContents, 'intact'> = {
+): Omit<JournalContents, 'intact' | 'used'> {
+  const contents: Omit<JournalContents, 'intact' | 'used'> = {
     entries: new Map(),
     lastSequence: afterSequence,
     highestSequence: frames.length > 0 ? newestOf(frames.at(-1)!.header) : afterSequence,

@@ -294,6 +294,11 @@ export class Journal {
     this.#files.release(sequence)
   }
 
+  /** Has the copies of a log's records below an offset erased, because some or all of them were deleted. */
+  markDeleted(identity: LogIdentity, endOffset = Infinity): void {
+    this.#files.markDeleted(identity, endOffset)
+  }
+
   /**
    * Holds rounds back while fewer than `bytes` are free. A checkpoint lowers this number as it advances. No
    * round waits longer than `PAUSE_MS_MAX`, so the checkpoint itself may wait for one.
@@ -316,6 +321,7 @@ export class Journal {
   async close(): Promise<void> {
     await this.drain()
     this.#isClosed = true
+    if (!this.#failure) await this.#files.eraseAtEnd().catch(() => {}) // the next run erases what is left
     await this.#files.close()
   }
 
@@ -475,6 +481,7 @@ export class Journal {
       }
       at = writeEntryHeader(frame, at, source.identity, fields, flight.bytes)
       at = joinInto(frame, flight.parts, at)
+      this.#files.recordBatches(source.identity, flight.baseOffset)
     }
     const header = {
       payloadBytes: round.payloadBytes,

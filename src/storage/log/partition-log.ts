@@ -483,6 +483,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   /** Empties the log, in memory only. Returns the old segments. */
   beginAgain({ logStart, epochBefore, producers }: LogBase, restart: string): LogSegment[] {
     this.#restart = restart
+    this.#environment.journal.markDeleted(this.identity)
     this.#rewinds++
     const first = LogSegment.create(this.#environment, this.path, logStart)
     const old = this.#segments.splice(0, Infinity, first)
@@ -569,6 +570,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     if (target > this.#startOffset) {
       this.#startOffset = target
       this.#isDirty = true
+      this.#environment.journal.markDeleted(this.identity, target)
     }
     // The log start is written even if it has not changed, because an earlier move may not be durable yet.
     const place = { segment: 0, position: 0, epoch: 0, offset: this.#startOffset }
@@ -733,6 +735,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
       await swap()
       this.#writer.tail.dropBelow(old.at(-1)!.endOffset!)
       this.#segments.splice(this.#segments.indexOf(old[0]!), old.length, ...next)
+      this.#environment.journal.markDeleted(this.identity, old.at(-1)!.endOffset!)
       this.replacements++
       this.#isDirty = true // the checkpoint lists the guards
     })

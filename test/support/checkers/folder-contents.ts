@@ -19,3 +19,9 @@ export async function contentsOf(disk: Disk, folder: string): Promise<Record<str
   }
   return contents
 }
+
+/** Returns the paths of the files below a folder that contain a text. */
+export async function filesWith(text: string, disk: Disk, folder: string): Promise<string[]> {
+  const contents = await contentsOf(disk, folder)
+  return Object.keys(contents).filter(path => contents[path]!.includes(text))
+}

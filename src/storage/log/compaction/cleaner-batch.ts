@@ -99,12 +99,31 @@ export async function cleanBatch(
   if (rules.transactions.readBatch(buffer, at))
     return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
   return rules.decompressor.open(buffer, at, async batch => {
-    const kept = new KeptRecords(batch, rules)
-    await kept.choose(horizonOf(buffer, at))
+    const kept = new KeptRecords(batch, rules.decompressor)
+    await kept.choose(horizonOf(buffer, at), rules)
     if (kept.count === 0) return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
     const horizon = findNewHorizon(buffer, at, kept, rules)
     if (kept.count === recordCountOf(buffer, at) && horizon === undefined) return whole
     return rebuild(buffer, at, kept, horizon)
+  })
+}
+
+/** Returns a batch without its records below an offset. If it has none, this is a view of the buffer. */
+export async function dropRecordsBelow(
+  offset: number,
+  buffer: Buffer,
+  at: number,
+  decompressor: Decompressor,
+): Promise<Buffer> {
+  const whole = buffer.subarray(at, at + batchBytesOf(buffer, at))
+  if (baseOffsetOf(buffer, at) >= offset || isControl(buffer, at) || recordCountOf(buffer, at) === 0)
+    return whole
+  if (lastOffsetOf(buffer, at) < offset) return emptyBatch(buffer, at)
+  return decompressor.open(buffer, at, async batch => {
+    const kept = new KeptRecords(batch, decompressor)
+    await kept.chooseFrom(offset)
+    if (kept.count === 0) return emptyBatch(buffer, at)
+    return kept.count === recordCountOf(buffer, at) ? whole : rebuild(buffer, at, kept, undefined)
   })
 }
 
@@ -133,17 +152,25 @@ class KeptRecords {
   readonly #isKept: Uint8Array
   readonly #batch: OpenBatch
   readonly #start: number
-  readonly #rules: CleaningRules
+  readonly #decompressor: Decompressor
 
-  constructor(batch: OpenBatch, rules: CleaningRules) {
+  constructor(batch: OpenBatch, decompressor: Decompressor) {
     this.#batch = batch
     this.#start = batch.cursor.position
-    this.#rules = rules
+    this.#decompressor = decompressor
     this.#isKept = new Uint8Array(Math.min(batch.count, batch.cursor.end - this.#start))
   }
 
-  async choose(horizon: number | undefined): Promise<void> {
-    const rules = this.#rules
+  async chooseFrom(offset: number): Promise<void> {
+    const { cursor, baseOffset } = this.#batch
+    await this.#forEach(index => {
+      if (baseOffset + cursor.offsetDelta < offset) return
+      this.#isKept[index] = 1
+      this.count++
+    })
+  }
+
+  async choose(horizon: number | undefined, rules: CleaningRules): Promise<void> {
     const { keys, floor } = rules
     const { cursor, count, baseOffset } = this.#batch
     await this.#forEach(index => {
@@ -188,7 +215,7 @@ class KeptRecords {
       visit(cursor.recordsRead - 1)
       return true
     }
-    return this.#rules.decompressor.walk(this.#batch, visitCurrent, COSTLY_STEP_RECORDS)
+    return this.#decompressor.walk(this.#batch, visitCurrent, COSTLY_STEP_RECORDS)
   }
 }
 
