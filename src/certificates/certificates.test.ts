@@ -15,6 +15,7 @@ import { Certificates } from './certificates.ts'
 
 const [key = '', certificate = ''] = certificateText('server.pem').split(/(?=-----BEGIN CERT)/)
 const authority = certificateText('authority.pem')
+const otherAuthority = newAuthority(Date.now()).certificate.toString()
 const network = new NodeNetwork()
 const NODE = {
   'node.id': 1,
@@ -65,10 +66,16 @@ test.each([
   ['the store of the clients', {}, false],
   ['that store, for a super user', { 'super.users': 'User:CN=ann' }, true],
   ['that store, without access rules', { 'authorizer.class.name': '' }, true],
+  ['a store of the brokers', { 'listener.name.client.ssl.truststore.certificates': otherAuthority }, true],
   [
-    'a store of the brokers',
-    { 'listener.name.controller.ssl.truststore.certificates': `${authority}\n#` },
-    true,
+    'a store of the brokers that has the authority of the clients',
+    { 'listener.name.controller.ssl.truststore.certificates': authority + otherAuthority },
+    false,
+  ],
+  [
+    'an authority that has issued one in the store of the clients',
+    { 'listener.name.client.ssl.truststore.certificates': certificate },
+    false,
   ],
 ])('a certificate from %s may join as a broker: %o, %s', async (_, settings, mayJoin) => {
   const certificates = await open({

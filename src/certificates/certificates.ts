@@ -9,10 +9,10 @@ import { canonicalName } from '../base/network.ts'
 import type { World } from '../base/world.ts'
 import type { PeerTls } from '../cluster/links/peer-tls.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { type KeyStoreIdentity, parseAuthorities } from '../security/key-store/key-store.ts'
+import { certificatesIn, type KeyStoreIdentity, parseAuthorities } from '../security/key-store/key-store.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
-import { hasTls, type ListenerConfig } from '../settings/listeners.ts'
+import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { ConfigError } from '../settings/load.ts'
 import { allListenersOf, isWildcard, registeredAddress } from '../settings/quorum.ts'
@@ -26,7 +26,6 @@ import { superUsersOf } from '../settings/security/super-users.ts'
 import type { CertificateRenewer, ManagedNode } from './certificate-renewer.ts'
 import type { CertificateCommand } from './certificate-status.ts'
 import {
-  clientCertificatesOf,
   type ListenerSettings,
   ListenerTls,
   type ManagedCertificate,
@@ -102,7 +101,7 @@ export class Certificates {
       client: { context, checksName, acceptsAnyCertificate },
       isOptional,
       needsSecret: acceptsAnyCertificate || this.#config.quorum?.listener.protocol === 'SASL_SSL',
-      isBroker: subject => isBrokerUser(this.#config, server.listener, server.findUser(subject)),
+      isBroker: subject => isBrokerUser(this.#config, server, this.all, server.findUser(subject)),
     }
   }
 
@@ -304,16 +303,23 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
 
 /**
  * Returns whether the user of a trusted certificate may join as a broker, which is above all access rules. If
- * clients have certificates from the same trust store, only a super user may.
+ * the links may accept the certificate of a client, only a super user may.
  */
-function isBrokerUser(config: Config, controller: string, user: string | undefined): boolean {
+function isBrokerUser(
+  config: Config,
+  links: ListenerTls,
+  all: readonly ListenerTls[],
+  user: string | undefined,
+): boolean {
   if (config.value('authorizer.class.name') === '' || superUsersOf(config).has(`User:${user}`)) return true
-  const asking = config.listeners
-    .filter(hasTls)
-    .filter(({ name, protocol }) => clientCertificatesOf(config, name, protocol) !== 'none')
   // A node that is only a controller sees no listener for clients. Those usually have the general store.
-  const names = config.listeners.length === 0 ? [''] : asking.map(({ name }) => name)
-  return !names.some(name =>
-    TRUST_SETTINGS.every(setting => config.valueFor(name, setting) === config.valueFor(controller, setting)),
+  if (config.listeners.length === 0)
+    return TRUST_SETTINGS.some(name => config.valueFor('', name) !== config.valueFor(links.listener, name))
+  const authoritiesOf = (tls: ListenerTls) => certificatesIn(tls.context().authorities ?? '')
+  const ofClients = all
+    .filter(tls => tls !== links && tls.clientCertificates !== 'none')
+    .flatMap(authoritiesOf)
+  return !authoritiesOf(links).some(own =>
+    ofClients.some(other => other.publicKey.equals(own.publicKey) || other.checkIssued(own)),
   )
 }
