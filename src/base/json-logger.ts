@@ -5,6 +5,7 @@
 import pino, { type Logger as Pino } from 'pino'
 import { formatChoices, rejectArgument } from './arguments.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
+import { logToStream } from './node/log-output.ts'
 import { nodeClock } from './node/node-clock.ts'
 
 export interface LoggerOptions {
@@ -18,7 +19,7 @@ const LIMIT_MS = 10_000
 const CAUSES_MAX = 1_000
 const LEVELS: LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
 
-export function createLogger({ level, pretty, write = writeToStdout }: LoggerOptions): Logger {
+export function createLogger({ level, pretty, write = logToStream(process.stdout) }: LoggerOptions): Logger {
   if (!LEVELS.includes(level)) rejectArgument('logLevel', level, formatChoices(LEVELS))
   return new JsonLogger(level, pretty ? line => write(prettyLine(line)) : write)
 }
@@ -86,10 +87,6 @@ class JsonLogger implements Logger {
       this.#pino[level]({ event: fields.event }, text)
     }
   }
-}
-
-function writeToStdout(line: string): void {
-  process.stdout.write(line)
 }
 
 /**

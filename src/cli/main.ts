@@ -95,6 +95,9 @@ Examples:
 
 For help with a command: loggerhead help start`
 
+/** How long a broker that has stopped waits for the reader of its log. */
+const LAST_LINES_MS = 5_000
+
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
   if (!terminal) {
@@ -127,6 +130,13 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   process.off('beforeExit', endEarly)
   // A name server that does not answer would keep the process alive for many seconds.
   if (!terminal) cancelLookups()
+  // A log pipe that nobody reads would keep a stopped broker's process alive for ever.
+  if (
+    !terminal &&
+    verbs[args[0]!]?.isServer &&
+    process.stdout.writableLength + process.stderr.writableLength > 0
+  )
+    setTimeout(process.exit, LAST_LINES_MS).unref()
 }
 
 /** Returns the program with all its commands, from which `npm run docs` generates their reference. */

@@ -27,12 +27,12 @@ export interface StartLog {
 
 /** Opens the log on standard output. */
 export async function openLog({ pretty, json }: LogOptions, config: Config): Promise<StartLog> {
-  const [{ createLogger }, { standardOutput }] = await Promise.all([
+  const [{ createLogger }, { openLogOutput }] = await Promise.all([
     import('../base/json-logger.ts'),
     import('../base/node/log-output.ts'),
   ])
   const isPretty = pretty ?? (!json && process.stdout.isTTY === true)
-  const held = new HeldLines(standardOutput(), new NodeClock())
+  const held = new HeldLines(openLogOutput(process.stdout), new NodeClock())
   process.once('exit', () => held.release())
   const write = (line: string) => held.write(line)
   const logger = createLogger({ level: config.value('loggerhead.log.level'), pretty: isPretty, write })

@@ -1,52 +1,51 @@
 /**
- * Writes log lines to standard output. If standard output is a file and a line cannot be written, for example
- * because the disk is full, the line is skipped and the broker keeps running. When lines can be written
- * again, an additional line reports how many were skipped.
+ * Writes log lines to standard output or standard error. A line that cannot be written is skipped, so that a
+ * full disk or a pipe that nobody reads neither stops the broker nor fills its memory. When lines can be
+ * written again, an additional line reports how many were skipped.
  */
 import * as fs from 'node:fs'
+import type { Writable } from 'node:stream'
 import { nodeClock } from './node-clock.ts'
 
-export function standardOutput(): (line: string) => void {
-  const { fd } = process.stdout
-  // Pipes and terminals may be slow, so lines go through the stream, which buffers them.
-  if (!fs.fstatSync(fd).isFile()) return line => void process.stdout.write(line)
-  const file = new LogFile(fd)
-  return line => file.write(line)
+type WriteLine = (line: string) => void
+
+/** Tens of thousands of lines, so a log collector that restarts misses none. */
+const UNREAD_BYTES_MAX = 8 << 20
+
+/** For a process that we own. A stream would end at the first failed write to a file, so files bypass it. */
+export function openLogOutput(stream: Writable & { fd: number }): WriteLine {
+  return fs.fstatSync(stream.fd).isFile() ? logToFile(stream.fd) : logToStream(stream)
 }
 
-/** A log file. If a line cannot be written, it is skipped, and no error is thrown. */
-export class LogFile {
-  readonly #descriptor: number
-  #lost = 0
-  /** Whether the last line in the file is incomplete, because only a part of it could be written. */
-  #isCut = false
+export function logToStream(stream: Writable): WriteLine {
+  return countingSkipped(line => {
+    if (stream.writableLength >= UNREAD_BYTES_MAX) return false
+    stream.write(line)
+    return true
+  })
+}
 
-  constructor(descriptor: number) {
-    this.#descriptor = descriptor
-  }
-
-  /** Number of skipped lines that have not been reported yet. */
-  get lost(): number {
-    return this.#lost
-  }
-
-  write(line: string): void {
+export function logToFile(descriptor: number): WriteLine {
+  let isCut = false // only a part of the last line could be written
+  return countingSkipped(line => {
+    const bytes = Buffer.from(isCut ? `\n${line}` : line)
     try {
-      if (this.#isCut) this.#writeWhole('\n')
-      if (this.#lost > 0) this.#writeWhole(lostLine(this.#lost))
-      this.#lost = 0
-      this.#writeWhole(line)
+      for (let done = 0; done < bytes.length;) {
+        done += fs.writeSync(descriptor, bytes, done)
+        isCut = done < bytes.length
+      }
+      return true
     } catch {
-      this.#lost++
+      return false
     }
-  }
+  })
+}
 
-  #writeWhole(text: string): void {
-    const bytes = Buffer.from(text)
-    for (let done = 0; done < bytes.length;) {
-      done += fs.writeSync(this.#descriptor, bytes, done)
-      this.#isCut = done < bytes.length
-    }
+function countingSkipped(tryWrite: (line: string) => boolean): WriteLine {
+  let skipped = 0
+  return line => {
+    if (skipped > 0 && tryWrite(lostLine(skipped))) skipped = 0
+    if (skipped > 0 || !tryWrite(line)) skipped++
   }
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { type Command, Option } from 'commander'
+import { openLogOutput } from '../../base/node/log-output.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { allSettings, closedPorts } from '../../services/catalogue.ts'
 import { loadConfig } from '../../settings/load.ts'
@@ -155,9 +156,10 @@ function logOutput(names: string): (line: string) => void {
       )
     }),
   )
+  const outputs = Array.from(streams, openLogOutput)
   return line => {
     // `etcdctl member add` prints no token, so a new member often lacks it. Its operator knows only the flag.
     const text = line.replaceAll('loggerhead.cluster.secret', '--initial-cluster-token')
-    for (const stream of streams) stream.write(text)
+    for (const write of outputs) write(text)
   }
 }

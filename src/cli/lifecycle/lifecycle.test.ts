@@ -174,6 +174,16 @@ test.runIf(hasSignals)('a cluster ends when its folder is removed', async () => 
   await expect.poll(() => readFileSync(log, 'utf8'), PATIENCE).toContain(`${data} can no longer be used`)
 })
 
+test.runIf(hasSignals)('a broker exits after SIGTERM although nobody reads its log', async () => {
+  const data = await temporaryFolder()
+  const fillPipe = `--import=data:text/javascript,process.stdout.write(' '.repeat(1 << 20))`
+  const broker = spawn(process.execPath, [fillPipe, bin, 'start', '--port', '0', '--data', data], { env })
+  onTestFinished(() => void broker.kill('SIGKILL'))
+  await expect.poll(() => status(data), PATIENCE).toMatchObject({ state: 'ready' })
+  broker.kill('SIGTERM')
+  await expect.poll(() => broker.exitCode, PATIENCE).toBe(0)
+})
+
 const hasScript = process.platform === 'linux' && spawnSync('script', ['--version']).status === 0
 
 test.runIf(hasScript)('a broker whose terminal is closed stops gracefully', async () => {
