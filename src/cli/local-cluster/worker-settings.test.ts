@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { allSettings } from '../../services/catalogue.ts'
+import { defaultFactorOf } from '../../settings/default-replication.ts'
 import { loadConfig } from '../../settings/load.ts'
 import type { NodeSettings } from './node-settings.ts'
 import {
@@ -38,6 +40,7 @@ test('the workers of a single machine form a cluster in which everything has one
   expect(worker.value('loggerhead.node.host')).toBe('big-machine')
   for (const topic of ['default', 'offsets.topic', 'transaction.state.log'] as const)
     expect(worker.value(`${topic}.replication.factor`)).toBe(1)
+  expect(defaultFactorOf(worker, new MetadataImage())).toBe(1)
 })
 
 test('all listeners keep their protocol, and their advertised ports count up too', () => {

@@ -99,6 +99,7 @@ test.each([1, 3])('%i brokers get back topics, settings and offsets, and go on f
       await describeConfigs(client, { type: 'topic', name: 'orders' }, ['max.message.bytes']),
     ).toMatchObject([{ value: '5000' }])
     expect(fixture.replicas('orders')).toHaveLength(brokers)
+    expect((await client.requireTopic('plain')).partitions[0]!.replicas).toHaveLength(brokers)
     expect(fixture.leader('orders').leaderEpoch).toBeGreaterThan(41)
     await upload(fixture, 'orders', 'd')
     await fixture.cluster.pause(20_000)

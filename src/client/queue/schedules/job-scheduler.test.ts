@@ -319,6 +319,18 @@ test.each([1, 2, 3])('a worker leaves broker %i when it is cut off, although it 
   ),
 )
 
+test('the schedules of a queue with one replica get the default of the cluster', () =>
+  play(
+    async fixture => {
+      await fixture.cluster.createTopic('single', [[1]])
+      await using queue = await startQueue(fixture.connect('adder'), 'single')
+      await queue.add({ value: 'a', delayMs: 60_000 })
+      const { partitions } = await fixture.cluster.client.requireTopic('single.schedules')
+      expect(partitions[0]!.replicas).toHaveLength(3)
+    },
+    { brokers: 3 },
+  ))
+
 test('a new client creates a topic although its first address is cut off from the others', () =>
   play(
     async fixture => {
