@@ -19,6 +19,7 @@ import { work } from '../../src/queue.ts'
 import { ConsumerMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
 import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
 import { type BrokerOptions, type BrokerProcess, createBroker } from '../../test/support/harness/broker.ts'
+import { checkOut } from '../../test/support/harness/check-out.ts'
 import {
   ask,
   type Cluster,
@@ -26,10 +27,10 @@ import {
   partitionsOf,
   whenInSync,
 } from '../../test/support/harness/kraft-cluster.ts'
-import { freePort, runOrThrow, sleep, until } from '../../test/support/harness/process.ts'
+import { freePort, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { checkOut } from '../support/check-out.ts'
-import { producers, type Writing } from './producers.ts'
+import { producers } from './producers.ts'
+import { base64, callStore, readPutKeys, startPutting } from './puts.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const COMMIT = process.env.UPGRADE_FROM || '1e6fe43e'
@@ -37,51 +38,7 @@ const COMMIT = process.env.UPGRADE_FROM || '1e6fe43e'
 const BRIDGE = '6d82b2ea'
 const OLD_IDS = [1, 2, 3, 4]
 const NEW_ID = 5
-/** Time for which a client of the store tries one broker after another. */
-const PUT_MS = 10_000
-const PAUSE_MS = 20
 const S3_KEY = { accessKeyId: 'ann', secretAccessKey: 'a-secret-for-tests' }
-
-const base64 = (text: string) => Buffer.from(text).toString('base64')
-
-async function callStore(url: string, path: string, message: object, headers = {}) {
-  const options = { method: 'POST', body: JSON.stringify(message), signal: AbortSignal.timeout(PUT_MS) }
-  const response = await fetch(`${url}/v3/${path}`, { ...options, headers })
-  if (!response.ok) throw new Error(await response.text())
-  return (await response.json()) as { kvs?: { key: string }[]; keys?: string[] }
-}
-
-/**
- * Puts numbered keys through all brokers in turn. Like etcd's clients, it tries the next one after an error.
- */
-function startPutting(urls: readonly string[]): Writing {
-  const acknowledged: string[] = []
-  const errors: string[] = []
-  let isStopped = false
-  let turn = 0
-  const write = async () => {
-    for (let number = 0; !isStopped; number++) {
-      const key = base64(`key-${number}`)
-      const put = () => callStore(urls[turn++ % urls.length]!, 'kv/put', { key }).catch(() => false)
-      await until(`key ${number} to be put`, put, PUT_MS).then(
-        () => acknowledged.push(key),
-        error => errors.push(String(error)),
-      )
-      await sleep(PAUSE_MS)
-    }
-  }
-  const done = write()
-  return {
-    get count() {
-      return acknowledged.length
-    },
-    async stop() {
-      isStopped = true
-      await done
-      return { acknowledged, errors }
-    },
-  }
-}
 
 /** Returns the numbers of the nodes that vote on the metadata, and of those that observe it. */
 async function countMembers(node: BrokerProcess): Promise<string> {
@@ -348,8 +305,7 @@ test(`a cluster of ${COMMIT} keeps its data, and grows by a seed while clients w
   expect(await kcatRead(cluster.bootstrap, 'early')).toMatchObject([{ payload: 'old' }])
   for (const url of urls) {
     expect((await callStore(url, 'kv/range', { key: base64('old') })).kvs).toHaveLength(1)
-    const { kvs = [] } = await callStore(url, 'kv/range', { key: base64('key-'), range_end: base64('key.') })
-    expect(kvs.map(({ key }) => key).sort()).toEqual(puts!.acknowledged.toSorted())
+    expect(await readPutKeys(url)).toEqual(puts!.acknowledged.toSorted())
   }
   console.log(`${read.length} records and ${puts!.acknowledged.length} puts were written meanwhile`)
 })

@@ -9,32 +9,11 @@ import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { STATE_KINDS } from '../../src/embedded/reset/kinds.ts'
 import { createCluster } from '../../src/index.ts'
-import { createKinds, findKinds } from '../support/checkers/state-probes.ts'
+import { expectKindsOfBackup, expectKindsOfBucket, tableOf } from '../support/checkers/promised-kinds.ts'
+import { createKinds } from '../support/checkers/state-probes.ts'
 import { runCommand } from '../support/clients/command-line.ts'
 import { temporaryFolder } from '../support/fixtures/live-broker.ts'
-import { enter, LOGIN, openBroker, optionsOf } from '../support/fixtures/state-fixture.ts'
-
-/** Reads the table of a page of the reference. */
-function tableOf(name: string) {
-  const page = readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8')
-  const rows = [...page.matchAll(/^\| ([^|]+) \| ((?:kept|lost)[^|]*) \|(.*)\|$/gm)]
-  return { rows, documented: Object.fromEntries(rows.map(([, name, outcome]) => [name, outcome])) }
-}
-
-const { documented } = tableOf('backup')
-
-/** A transaction is aborted, and a subscription is loaded, a moment after the start. */
-const PATIENTLY = { timeout: 60_000 }
-
-async function loggerhead(line: string, brokers = ''): Promise<void> {
-  const env = {
-    LOGGERHEAD_BROKERS: brokers,
-    LOGGERHEAD_USER: LOGIN.user,
-    LOGGERHEAD_PASSWORD: LOGIN.password,
-  }
-  const { code, notes } = await runCommand(line.split(' '), { env })
-  expect(code, `${line}: ${notes.join('\n')}`).toBe(0)
-}
+import { enter, loggerhead, openBroker, optionsOf } from '../support/fixtures/state-fixture.ts'
 
 test.for(['backup', 'tiered-storage'])(
   '%s.md has a row for each kind of state, with a reason for each loss',
@@ -56,7 +35,7 @@ test('a restored broker has each kind that the reference promises', async () => 
   await loggerhead(`restore ${folder}/monday --data ${folder}/data`)
   const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
   await loggerhead('remote adopt --yes', restored.broker.address)
-  await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(documented)
+  await expectKindsOfBackup(restored)
 })
 
 test('a broker that is restored from its bucket alone has each kind that the reference promises', async () => {
@@ -71,18 +50,14 @@ test('a broker that is restored from its bucket alone has each kind that the ref
   for (const topic of ['first-sign', 'second-sign']) {
     await original.broker.createTopic(topic)
     const snapshots = () => globSync(`${folder}/archive/clusters/*/*`).map(file => readFileSync(file, 'utf8'))
-    await expect.poll(() => snapshots().join(), PATIENTLY).toContain(topic)
+    await expect.poll(() => snapshots().join(), { timeout: 60_000 }).toContain(topic)
   }
   await original.broker.close()
 
   await rm(`${folder}/data`, { recursive: true })
   const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
   await loggerhead(`remote restore file://${folder}/archive`, restored.broker.address)
-  // The probes of lost kinds would wait for buckets and volumes that do not exist.
-  const promised = Object.fromEntries(
-    Object.entries(tableOf('tiered-storage').documented).filter(([, outcome]) => outcome !== 'lost'),
-  )
-  await expect.poll(() => findKinds(restored, name => name in promised), PATIENTLY).toEqual(promised)
+  await expectKindsOfBucket(restored)
   // Its user has a new id in this cluster.
   expect((await restored.broker.subscription('billing'))!.state).not.toBe('paused')
 })
@@ -104,9 +79,7 @@ test('three brokers that are restored from one have the same kinds, also when th
     await loggerhead(line, cluster.brokers.join())
   await cluster.stop(3)
   const restored = await enter(cluster.node(2), original.notes)
-  // A cluster in this process cannot load the sample service.
-  const { 'internal topics and caches of services': _, ...expected } = documented
-  await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(expected)
+  await expectKindsOfBackup(restored)
 })
 
 test('the backup of a broker says that other brokers have further partitions', async () => {

@@ -1,11 +1,11 @@
-/** Unpacks folders that `pack-data-folder.ts` has packed. */
+/** Unpacks folders that `pack-folder.ts` has packed. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { temporaryFolder } from '../fixtures/live-broker.ts'
 
 /** The size of each file, and its content without the zeros at its end. Null for an empty folder. */
-type Packed = Record<string, { size: number; bytes: string } | null>
+export type PackedFolder = Record<string, { size: number; bytes: string } | null>
 
 /** Returns a new folder with the files. `convert` can change a file before it is written. */
 export async function unpackFolder(
@@ -13,7 +13,7 @@ export async function unpackFolder(
   convert: (path: string, bytes: Buffer) => Buffer = (_, bytes) => bytes,
 ): Promise<string> {
   const folder = await temporaryFolder()
-  const files: Packed = JSON.parse(gunzipSync(readFileSync(packed)).toString())
+  const files: PackedFolder = JSON.parse(gunzipSync(readFileSync(packed)).toString())
   for (const [path, file] of Object.entries(files)) {
     mkdirSync(join(folder, file ? dirname(path) : path), { recursive: true })
     if (!file) continue
