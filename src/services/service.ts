@@ -348,7 +348,10 @@ export interface Sessions {
    */
   issueTicket(principal: Principal, subject: string, lifetimeMs: number): Promise<string>
   /** Returns for how long the OAuth token of an authenticated request stays valid. Infinity without one. */
-  remainingMsOf(request: Pick<HttpRequest, 'header' | 'clientHost'>, caller: Caller): Promise<number>
+  remainingMsOf(
+    request: Pick<HttpRequest, 'header' | 'clientHost'>,
+    caller: Principal & Partial<Caller>,
+  ): Promise<number>
   /** Returns the principal for the holder of a ticket. Throws an `HttpError` with status 401. */
   redeemTicket(ticket: string, subject: string, clientHost: string): Promise<Principal>
 }
