@@ -52,7 +52,7 @@ const put = workerCall(
   (one, { principal, body }: Asked<FullSubscriptionSpec>) => one.put(principal, body),
 )
 const list = workerList(subscriptionKind, 'list', (one, { principal }: { principal: Principal }) =>
-  one.isVisibleTo(principal) ? one.view() : undefined,
+  one.isVisibleTo(principal) ? one.viewFor(principal) : undefined,
 )
 const flows = workerList(subscriptionKind, 'flows', ({ name, runner }) => {
   if (!runner) return undefined
@@ -118,7 +118,7 @@ const actions = {
     summary: 'Describes a subscription.',
     operation: AclOperation.DESCRIBE,
     isRead: true,
-    serve: one => one.describe(),
+    serve: (one, principal) => one.describe(principal),
   }),
   'DELETE /subscriptions/:name': action('delete', {
     summary: 'Deletes a subscription and its pending retries. Its dead letters are kept.',

@@ -83,9 +83,17 @@ export class SubscriptionWorker {
     return { name: this.name, ...spec, headerNames: Object.keys(headers), user, status: runner.status() }
   }
 
-  async describe(): Promise<SubscriptionView> {
+  /** Like `view`, for any user who may see the subscription. Chat services put their secret in the URL. */
+  viewFor(principal: Principal): SubscriptionView {
+    const rights = rightsToChange(this.name, this.#require().definition.spec)
+    const view = this.view()
+    if (rights.every(right => this.#host.auth.allows(principal, right))) return view
+    return { ...view, sink: new URL(view.sink).origin }
+  }
+
+  async describe(principal: Principal): Promise<SubscriptionView> {
     await waitAtMost(this.#host.clock, SURVEY_MS, this.#require().survey(), 'push-survey')
-    return this.view()
+    return this.viewFor(principal)
   }
 
   async put(principal: Principal, spec: FullSubscriptionSpec): Promise<SubscriptionView> {
