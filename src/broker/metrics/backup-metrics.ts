@@ -1,6 +1,8 @@
 /** Registers the metrics of backups. `loggerhead backup` is another process, and reports through a file. */
 import { type BackupStatus, readBackupStatus } from '../../backup/backup-status.ts'
 import type { MetricRegistry } from '../../base/metrics.ts'
+import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 
 /** A disk that hangs must not take all other metrics with it. They then have the last status. */
@@ -17,7 +19,15 @@ export function registerBackupMetrics(
   startedAtMs: number,
 ): void {
   const { root, environment } = directories[0]!
-  const isListed = config.value('loggerhead.backup.brokers').includes(String(cluster.nodeId))
+  const listed = config.value('loggerhead.backup.brokers').map(Number)
+  // After a cluster has grown, the listed brokers' backups still succeed, but lack some partitions.
+  const isUncovered = ({ topic, index }: Partition) => {
+    const image = cluster.metadata.findTopic(topic)?.partitions[index]
+    return image !== undefined && !nodesOf(image).some(id => listed.includes(id))
+  }
+  const isExpected = () =>
+    listed.includes(cluster.nodeId) ||
+    (listed.length > 0 && Iterator.from(cluster.partitions).some(isUncovered))
   let status: BackupStatus = {}
   let reading: Promise<void> | undefined
   metrics.beforeReading(() => {
@@ -41,13 +51,13 @@ export function registerBackupMetrics(
     "Age of this broker's latest successful backup. If backups are scheduled but none has succeeded, " +
       'the time since they were first expected.',
     () => {
-      const sinceMs = status.succeededAtMs ?? status.scheduledAtMs ?? (isListed ? startedAtMs : undefined)
+      const sinceMs = status.succeededAtMs ?? status.scheduledAtMs ?? (isExpected() ? startedAtMs : undefined)
       return seconds(sinceMs === undefined ? undefined : clock.wall() - sinceMs)
     },
   )
   metrics.gauge(
     'loggerhead_backup_scheduled',
-    '1 if loggerhead backup --keep has run on this broker, or if loggerhead.backup.brokers lists it.',
-    () => Number(isListed || status.scheduledAtMs !== undefined),
+    '1 if loggerhead backup --keep has run on this broker, or if loggerhead.backup.brokers lists it or misses one of its partitions.',
+    () => Number(status.scheduledAtMs !== undefined || isExpected()),
   )
 }
