@@ -3,9 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { createBroker } from 'loggerhead'
 import { JobError, openQueue, work } from 'loggerhead/queue'
 
-await using broker = await createBroker({
-  topics: ['mails', { name: 'dlq.mails', config: { 'errors.deadletterqueue.group.enable': true } }],
-})
+await using broker = await createBroker()
 const brokers = [broker.address]
 
 await using mails = await openQueue({ brokers, topic: 'mails' })
@@ -26,17 +24,16 @@ const worker = await work(
     brokers,
     group: 'mailer',
     topics: ['mails'],
-    from: 'start',
     concurrency: 10,
     config: {
       'share.delivery.count.limit': 3,
       'loggerhead.share.retry.backoff.ms': 100, // and 200 ms after the second failure
-      'errors.deadletterqueue.topic.name': 'dlq.mails',
-      'errors.deadletterqueue.copy.record.enable': true,
     },
     onError(error) {
-      if (!(error instanceof JobError && error.cause instanceof Error)) return console.error(error)
-      history.push([String(error.job.key), `attempt ${error.job.attempt} failed: ${error.cause.message}`])
+      if (!(error instanceof JobError)) return console.error(error)
+      const { code, job, cause } = error
+      if (code === 'failed' && cause instanceof Error)
+        history.push([String(job.key), `attempt ${job.attempt} failed: ${cause.message}`])
     },
   },
   async job => {
@@ -47,7 +44,7 @@ const worker = await work(
   },
 )
 
-const letters = await broker.waitForRecords('dlq.mails', 2)
+const letters = await broker.waitForRecords('dlq.mailer', 2)
 while (history.filter(([, event]) => event.startsWith('sent')).length < 2) await setTimeout(10)
 await worker.close()
 

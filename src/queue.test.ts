@@ -6,10 +6,11 @@ import { NodeRandom } from './base/node/node-random.ts'
 import { errorOf } from './client/error-response.ts'
 import { deleteGroup } from './client/groups.ts'
 import { KafkaClient } from './client/kafka-client.ts'
-import { fetchShareOffsets } from './client/share/share-offsets.ts'
+import { clientFor } from './client/queue/connect-options.ts'
+import { alterShareOffsets, fetchShareOffsets } from './client/share/share-offsets.ts'
 import { createBroker, createCluster } from './index.ts'
 import { ShareGroupHeartbeat } from './protocol/messages/share-group-heartbeat.ts'
-import { type Job, openQueue, work } from './queue.ts'
+import { type ConnectOptions, type Job, openQueue, work } from './queue.ts'
 
 const group = { group: 'mailer', topics: ['mails'], from: 'start' } as const
 const AUTHORIZER = {
@@ -22,6 +23,14 @@ function connectTo(port: number): KafkaClient {
   const client = new KafkaClient({ bootstrap: [{ host: '127.0.0.1', port }], world })
   onTestFinished(() => client.close())
   return client
+}
+
+/** Creates the group as another client would, without the defaults. It starts at `offset`. */
+async function createPlainGroup(connection: ConnectOptions, offset = 0): Promise<void> {
+  const world = { clock: new NodeClock(), network: new NodeNetwork(), random: new NodeRandom() }
+  const client = clientFor(connection, world)
+  onTestFinished(() => client.close())
+  await alterShareOffsets(client, 'mailer', [{ topic: 'mails', partition: 0, offset }])
 }
 
 function heartbeat(
@@ -188,6 +197,7 @@ test.each([undefined, 'end'] as const)(
     const onError = (error: Error) => void (error.message.includes('cannot set') && seen.push(error.message))
     const options = { brokers: [broker.address], sasl, ...group, from, schedules: false, onError }
     await broker.produce('mails', { value: 'old' })
+    await createPlainGroup(options, 1)
     await using _worker = await work(options, job => seen.push(String(job.value)))
     await broker.reset()
     await broker.produce('mails', { value: 'new' })
@@ -351,7 +361,8 @@ test('a queue does not move to another cluster while its own has no controller',
 })
 
 test('a start and an isolation level that equal the defaults count as chosen, and nothing else is stored', async () => {
-  await using broker = await createBroker()
+  await using broker = await createBroker({ topics: ['mails'] })
+  await createPlainGroup({ brokers: [broker.address] })
   const config = {
     'share.isolation.level': 'read_uncommitted',
     'errors.deadletterqueue.copy.record.enable': false,
@@ -491,6 +502,7 @@ test('scheduled jobs need the rights that the guide lists, and a worker says whi
   await allow('mailer', 'read --topic mails')
   await expect(work({ ...options, from: undefined }, () => {})).rejects.toThrow('access to the group mailer')
   await allow('mailer', 'read,alter-configs --group mailer')
+  await allow('mailer', 'create,write --topic dlq.mailer')
   await expectError('access to mails.schedules is denied. Grant access, or set schedules: false')
   await allow('mailer', 'read,write --topic mails.schedules')
   await expectError('READ on the group mails.schedules')
@@ -530,6 +542,7 @@ test('a worker that cannot mark a job as done does not run it, and uses the righ
   }
   const [errors, values]: [string[], string[]] = [[], []]
   const onError = (error: Error) => errors.push(error.message)
+  await createPlainGroup(as('app'))
   await using _worker = await work({ ...as('app'), ...group, from: undefined, onError }, job =>
     values.push(String(job.value)),
   )
@@ -545,9 +558,9 @@ test('a worker that cannot mark a job as done does not run it, and uses the righ
   expect(values).toEqual(['due'])
 })
 
-test('a worker does not start without its topic, its group or its broker', async () => {
+test('a worker does not start without its topic, its group or its broker', { tags: ['system'] }, async () => {
   const broker = await createBroker({ topics: ['mails'], config: { 'auto.create.topics.enable': false } })
-  const options = { brokers: [broker.address], ...group, timeoutMs: 200 }
+  const options = { brokers: [broker.address], ...group, timeoutMs: 1_000 }
   await expect(work({ ...options, topics: ['males'] }, () => {})).rejects.toThrow('there is no topic males')
   const config = { 'share.delivery.count.limit': 0 }
   await expect(work({ ...options, config }, () => {})).rejects.toThrow(
@@ -579,6 +592,7 @@ test('from needs the right to alter the group only if it changes the setting', a
     schedules: false,
   } as const
   await admin('acl create --allow-principal User:app --operation describe --topic mails')
+  await createPlainGroup({ ...options, sasl: { ...options.sasl, username: 'admin', password: 'a' } })
   await expect(work(options, () => {})).rejects.toThrow(/share.auto.offset.reset=earliest .* ALTER_CONFIGS/)
   await expect(work({ ...options, from: 'end' }, () => {})).rejects.toThrow('access to mails is denied')
   await admin('config set group mailer share.auto.offset.reset=earliest')
@@ -586,6 +600,68 @@ test('from needs the right to alter the group only if it changes the setting', a
   await admin('acl create --allow-principal User:app --operation read --topic mails')
   await (await work(options, () => {})).close()
 })
+
+test.each([undefined, '4.2'])(
+  'a new group is refused with the name of each right that it lacks (kafkaVersion: %s)',
+  async kafkaVersion => {
+    const acls = [
+      { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
+      { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'read' },
+      { principal: 'User:ANONYMOUS', cluster: true, allow: 'alter' },
+    ] as const
+    await using broker = await createBroker({
+      topics: ['mails'],
+      apply: { acls },
+      config: AUTHORIZER,
+      kafkaVersion,
+    })
+    const options = { brokers: [broker.address], group: 'mailer', topics: ['mails'], schedules: false }
+    for (const [message, rule] of [
+      [/new group mailer .* ALTER_CONFIGS on the group/, 'alter-configs --group mailer'],
+      [/WRITE .*topic dlq.mailer/, 'write --topic dlq.mailer'],
+      [/dlq.mailer: this user needs CREATE/, 'create --topic dlq.mailer'],
+    ] as const) {
+      await expect(work(options, () => {})).rejects.toThrow(message)
+      expect([await broker.groups(), broker.topics().length]).toEqual([[], 1])
+      await runCommand(
+        `acl create --allow-principal User:ANONYMOUS --operation ${rule} -b ${broker.address}`.split(' '),
+      )
+    }
+    await broker.produce('mails', { value: 'bad' })
+    await using _worker = await work({ ...options, onError() {} }, job => job.reject())
+    expect(await broker.waitForRecords('dlq.mailer', 1)).toMatchObject([{ value: 'bad' }])
+  },
+)
+
+test('a worker that may not read the delivery limit of its group hears of the job that reaches it', async () => {
+  const acls = [
+    { principal: 'User:ANONYMOUS', group: 'mailer', allow: 'read' },
+    { principal: 'User:ANONYMOUS', topic: 'mails', allow: 'read' },
+  ] as const
+  const groups = { mailer: { config: { 'share.delivery.count.limit': 2 } } }
+  await using broker = await createBroker({ topics: ['mails'], apply: { acls, groups }, config: AUTHORIZER })
+  await broker.produce('mails', { value: 'busy' })
+  const brokers = [broker.address]
+  await createPlainGroup({ brokers })
+  const errors: Error[] = []
+  const options = { brokers, group: 'mailer', topics: ['mails'], schedules: false }
+  await using _worker = await work({ ...options, onError: error => errors.push(error) }, job => job.release())
+  await expect.poll(() => errors).toMatchObject([{ code: 'given-up', job: { attempt: 2 } }])
+})
+
+test.each([undefined, '4.2'])(
+  'a worker keeps its dead letters after a full reset (kafkaVersion: %s)',
+  { tags: ['system'] },
+  async kafkaVersion => {
+    await using broker = await createBroker({ topics: ['mails'], kafkaVersion })
+    const options = { brokers: [broker.address], group: 'mailer', topics: ['mails'], onError() {} }
+    await using _worker = await work(options, job => job.reject())
+    await broker.reset()
+    await broker.produce('mails', { value: 'bad' })
+    await broker.waitForNoLag('mailer', { timeoutMs: 30_000 })
+    expect(await broker.records('dlq.mailer')).toMatchObject([{ value: 'bad' }])
+  },
+)
 
 test.each<[object, string]>([
   [{ brokers: 'localhost:9092' }, 'brokers is "localhost:9092", but must be a list'],
@@ -619,4 +695,12 @@ test('a promotion on a Kafka without the transactions that it needs says so', as
   await using mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
   const { id } = await mails.add({ delayMs: 60_000 })
   await expect(mails.promote(id)).rejects.toThrow('require Kafka 4.0 or later')
+})
+
+test('a queue that is faster than the start creates its topic as it is declared', async () => {
+  const topics = { mails: { partitions: 3, config: { 'retention.ms': 47_000 } } }
+  await using broker = await createBroker({ apply: { topics } })
+  await broker.deleteTopic('mails')
+  await using _mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
+  expect(broker.topics()).toMatchObject([{ partitions: { length: 3 }, config: { 'retention.ms': '47000' } }])
 })

@@ -26,7 +26,8 @@ export type { NewRecord } from './protocol/new-record.ts'
 /** Options for `openQueue`. */
 export interface QueueOptions {
   /**
-   * The topic that holds the jobs. If it is missing, the broker creates it, provided its settings allow that.
+   * The topic that holds the jobs. If it is missing, it is created so that unfinished jobs never expire,
+   * provided that the broker's settings allow creating topics on first use.
    */
   topic: string
 }
@@ -45,7 +46,8 @@ const WORKER_OPTIONS = [
 
 /**
  * Starts a worker that calls the handler for each job. If the handler returns, the job is accepted. If it
- * throws, the job is released for another attempt. Delivery is at least once, so make handlers idempotent.
+ * throws, the job runs again after a backoff, and becomes a dead letter after its last attempt. Delivery is
+ * at least once, so make handlers idempotent.
  *
  * Resolves once the worker has joined its group. Rejects if an option is invalid, no broker is reachable, or
  * the broker refuses the worker. After that, the worker reconnects automatically and keeps the process alive
@@ -56,7 +58,7 @@ const WORKER_OPTIONS = [
  * import { work } from 'loggerhead/queue'
  *
  * const brokers = ['localhost:9092']
- * await work({ brokers, group: 'mailer', topics: ['mails'], concurrency: 20, from: 'start' }, async job => {
+ * await work({ brokers, group: 'mailer', topics: ['mails'], concurrency: 20 }, async job => {
  *   if (job.value === null) return job.reject()
  *   await fetch('http://localhost:8025/send', { method: 'POST', body: String(job.value), signal: job.signal })
  * })

@@ -78,7 +78,7 @@ class Scene {
       }
     }
     const common = { brokers, group: name, topics: [name], timeoutMs: 30_000, onError }
-    await using _worker = await work({ ...common, from: 'start', ...options }, counted)
+    await using _worker = await work({ ...common, ...options }, counted)
     await done.promise
   }
 
@@ -130,7 +130,7 @@ scenario('a job is delivered again after an error, a release and a timeout', 'ag
     if (job.attempt === 2) job.release()
     if (job.attempt === 3) await sleep(60_000, null, { signal: job.signal })
   }
-  await fixture.work(4, handler, { jobTimeoutMs: 300 })
+  await fixture.work(4, handler, { jobTimeoutMs: 300, config: { 'loggerhead.share.retry.backoff.ms': 50 } })
   await fixture.reachLag(0)
   return attempts
 })
@@ -168,7 +168,6 @@ scenario(
       await transaction[end]()
     }
     await producer.disconnect()
-    await fixture.cli('config set group $ share.isolation.level=read_committed')
     await fixture.add('last')
     const jobs: string[] = []
     await fixture.work(14, ({ key, value, headers }) => jobs.push(`${key} ${value} ${headers.codec}`), {
@@ -179,24 +178,33 @@ scenario(
 )
 
 scenario('redrive sends rejected jobs back once, with their headers', 'letters', async fixture => {
-  await fixture.cli('topic create dlq.$ -c errors.deadletterqueue.group.enable=true')
-  await fixture.cli('config set group $ errors.deadletterqueue.topic.name=dlq.$')
   await fixture.add('good', 'bad')
   await fixture.work(2, job => (String(job.value) === 'bad' ? job.reject() : undefined))
-  // Apache Kafka's letters lack the id of their topic.
-  const redrive = () => fixture.cli('group redrive $ --unverified send --json')
   return {
-    letter: await fixture.cli('consume dlq.$ -n 1 -f %v|%h{%k=%v\\n}').then(lines => lines.filter(isKafkas)),
-    redriven: [await redrive(), await redrive()],
+    letter: await fixture
+      .cli('consume dlq.$ -n 1 -f %v\\n%h{%k=%v\\n}')
+      .then(lines => lines.filter(isKafkas)),
+    redriven: [await fixture.cli('group redrive $ --json'), await fixture.cli('group redrive $ --json')],
     jobs: await fixture.cli('consume $ --share $ -n 1 -f %o,%c,%v,%h{%k=%v;}\\n'),
   }
 })
 
+/** Only Loggerhead copies the headers of the job, and adds the id of its topic. */
 const isKafkas = (line: unknown) => /__dlq\.errors\.(?!topic\.id)/.test(String(line))
+
+scenario('a failing job waits between its attempts, and ends as a dead letter', 'backoff', async fixture => {
+  await fixture.add('mail')
+  const times: number[] = []
+  const handler: Handler = job => times.push(performance.now()) && job.release()
+  await fixture.work(3, handler, { config: { 'share.delivery.count.limit': 3 } })
+  const hasWaited = times[1]! - times[0]! > 900 && times[2]! - times[1]! > 1_900
+  return { hasWaited, letter: await fixture.cli('consume dlq.$ -n 1') }
+})
 
 scenario('the commands consume, describe, move and delete a share group', 'commands', async fixture => {
   await fixture.add('a', 'b', 'c')
   const released = await fixture.cli('consume $ --share $ -n 1 --release -f %v,%c\\n')
+  await sleep(1_200) // Loggerhead's backoff
   const accepted = await fixture.cli('consume $ --share $ -n 2 -f %v,%c\\n')
   await fixture.reachLag(1)
   await fixture.cli('group seek $ --to 1')

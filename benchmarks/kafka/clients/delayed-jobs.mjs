@@ -31,7 +31,7 @@ function bullmq() {
 
 async function loggerhead() {
   const queue = await library.openQueue({ brokers: [address], topic: name })
-  const options = { brokers: [address], group: name, topics: [name], from: 'start', concurrency }
+  const options = { brokers: [address], group: name, topics: [name], concurrency }
   return {
     add: (value, at) => queue.add({ value, at }),
     work: handler => library.work(options, job => handler(JSON.parse(job.value))),

@@ -21,7 +21,7 @@ function bullmq() {
 
 async function loggerhead() {
   const queue = await library.openQueue({ brokers: [address], topic: name })
-  const options = { brokers: [address], group: `jobs-${process.pid}`, topics: [name], from: 'start' }
+  const options = { brokers: [address], group: `jobs-${process.pid}`, topics: [name] }
   return {
     add: () => queue.add({ value }),
     work: handler => library.work({ ...options, concurrency }, handler),

@@ -10,14 +10,8 @@ function workerOptions({ brokers, log }: Context, group: string, topic: string, 
     brokers,
     group,
     topics: [topic],
-    from: 'start' as const,
     concurrency: 10,
-    config: {
-      // Transactions write both topics. By default, a queue also delivers the records of aborted ones.
-      'share.isolation.level': 'read_committed',
-      'loggerhead.share.retry.backoff.ms': 200,
-      ...config,
-    },
+    config: { 'loggerhead.share.retry.backoff.ms': 200, ...config },
     onError: (error: Error) => log(`${group}: ${error.message}`),
   }
 }
@@ -45,7 +39,6 @@ export function startMailer(context: Context) {
   const config = {
     'share.delivery.count.limit': 10,
     'errors.deadletterqueue.topic.name': 'dlq.invoices',
-    'errors.deadletterqueue.copy.record.enable': true,
   }
   return work(workerOptions(context, 'mailer', 'invoices', config), async ({ value, signal, reject }) => {
     const Key = JSON.parse(String(value)).Records[0].s3.object.key

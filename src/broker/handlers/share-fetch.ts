@@ -81,15 +81,21 @@ async function serve(request: Request, context: HandlerContext) {
     results.set(key, result)
   }
   const { responses, nodeEndpoints } = shareResultsByTopic(results.values(), context)
-  const acquisitionLockTimeoutMs = queues.settingsOf(sender.groupId).lockMs
+  const { lockMs, deliveryLimit, retriesForever } = queues.settingsOf(sender.groupId)
+  // Other clients would ignore these fields, and so keep the abandoned records from our workers.
+  const isOurs = fetches && context.session.software.name === 'loggerhead' && !context.session.release
+  const reads = (topicId: string, index: number) =>
+    session.partitions.get(sessionPartitionKey(topicId, index))?.queue !== undefined
   return {
     throttleTimeMs,
     errorCode: ErrorCode.NONE,
-    acquisitionLockTimeoutMs,
+    acquisitionLockTimeoutMs: lockMs,
     responses,
     nodeEndpoints,
     hasSuspect,
     mustDrain,
+    deliveryLimit: !isOurs ? 0 : retriesForever ? -1 : deliveryLimit,
+    abandonedRecords: isOurs ? queues.abandoned.take(sender.groupId, reads) : [],
   }
 }
 

@@ -27,6 +27,7 @@ import type { StateBatches } from '../../coordinator/delivery/state-batches.ts'
 import type { ShareEpochs, ShareKey } from '../../coordinator/share-state/share-state.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { AbandonedRecords } from './abandoned-records.ts'
 import type { DeadLetterSource, DeadLetters } from './dead-letters.ts'
 import type { MemberDrain } from './member-drain.ts'
 import { deliverableEndOf, firstOffsetOf, type ShareQueueSettings } from './share-queue-settings.ts'
@@ -39,6 +40,7 @@ export interface ShareQueueContext {
   readonly deadlines: DeadlineQueue
   readonly states: ShareStateClient
   readonly deadLetters: DeadLetters
+  readonly abandoned: AbandonedRecords
   /** Counts the delivered and unfinished records of all queues. */
   addUnfinished(records: number): void
   /** Returns whether a group may have lost its position in a partition through a restore. */
@@ -443,6 +445,7 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
 
   #recordGivenUp(range: ArchivedOffsets): void {
     const { first, last, cause } = range
+    this.#world.abandoned.add(this.#key, range)
     this.#givenUp ??= new Digest(this.#world.clock, (...report) => this.#logGivenUp(...report))
     this.#givenUp.add(cause, first === last ? `${first}` : `${first}-${last}`, offsetCountOf(range))
   }

@@ -15,6 +15,7 @@ import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
+import { AbandonedRecords } from './abandoned-records.ts'
 import { MemberDrain } from './member-drain.ts'
 import { ShareQueue, type ShareQueueContext, type ShareQueueGroup } from './share-queue.ts'
 import { type ShareQueueSettings, shareQueueSettingsOf } from './share-queue-settings.ts'
@@ -43,6 +44,7 @@ export class ShareQueues {
   readonly groups = new Map<string, LoadedShareGroup>()
   /** The counters of the latest groups that have no queue any more. Their workers may run only briefly. */
   readonly idleCounts = new Map<string, ShareQueueGroup['counts']>()
+  readonly abandoned = new AbandonedRecords()
   readonly #options: ShareQueuesOptions
   readonly #world: ShareQueueContext
   readonly #byPartition = new Map<Partition, Set<ShareQueue>>()
@@ -63,6 +65,7 @@ export class ShareQueues {
       states,
       deadLetters,
       deadlines,
+      abandoned: this.abandoned,
       addUnfinished: records => this.#addUnfinished(records),
       isRecentlyRestored: ({ topic, index }) =>
         isRecentlyRestored(cluster.metadata, topic, index, clock.wall()),

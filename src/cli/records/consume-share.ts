@@ -3,12 +3,12 @@
  * it was printed. The command locks no more records than `--num` allows, so it uses up no attempt of others.
  */
 import type { Timer } from '../../base/clock.ts'
-import { describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
+import { DeadLetterWriter } from '../../client/queue/dead-letter-writer.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../../client/share/held-records.ts'
+import { type RetryPolicy, readRetryPolicy } from '../../client/share/retry-policy.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
-import { OFFSET_RESET, prepareShareGroup, type ShareStart } from '../../client/share/share-start.ts'
-import { findGroup } from '../group-names.ts'
+import { prepareShareGroup, type ShareStart } from '../../client/share/share-start.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 import type { Consumption } from './consume-partitions.ts'
@@ -31,20 +31,11 @@ export async function consumeShared(
   terminal: Terminal,
   consumption: ShareConsumption,
 ): Promise<void> {
-  const { group, regex } = consumption
+  const { group, regex, from } = consumption
   const topics = (await requireTopics(client, consumption.topics, { regex })).map(({ name }) => name)
-  const from = consumption.from ?? ((await isUntouched(client, group)) ? 'start' : undefined)
   const topicIds = await prepareShareGroup(client, { group, topics, from, allowCreate: false })
-  await new SharePrinter(client, terminal, { ...consumption, topics }).run(topicIds)
-}
-
-/** Returns whether a group is new, and nobody has chosen where it begins. */
-async function isUntouched(client: KafkaClient, group: string): Promise<boolean> {
-  if (await findGroup(client, group)) return false
-  const [setting] = await describeConfigs(client, { type: 'group', name: group }, [OFFSET_RESET]).catch(
-    () => [],
-  )
-  return setting?.isDefault ?? false
+  const policy = await readRetryPolicy(client, { group, topics })
+  await new SharePrinter(client, terminal, { ...consumption, topics }, policy).run(topicIds)
 }
 
 class SharePrinter {
@@ -53,6 +44,8 @@ class SharePrinter {
   readonly #consumption: ShareConsumption
   readonly #printer: RecordPrinter
   readonly #consumer: ShareConsumer
+  readonly #deliveryLimit: number
+  readonly #letters: DeadLetterWriter | undefined
   readonly #ended = Promise.withResolvers<void>()
   #printing = Promise.resolve()
   #unprinted = 0
@@ -60,7 +53,9 @@ class SharePrinter {
   #quiet: Timer | undefined
   #failure: Error | undefined
 
-  constructor(client: KafkaClient, terminal: Terminal, consumption: ShareConsumption) {
+  constructor(client: KafkaClient, terminal: Terminal, consumption: ShareConsumption, policy: RetryPolicy) {
+    this.#deliveryLimit = policy.deliveryLimit
+    this.#letters = DeadLetterWriter.ifNeeded(client, consumption, policy)
     this.#client = client
     this.#terminal = terminal
     this.#consumption = consumption
@@ -108,7 +103,10 @@ class SharePrinter {
       partition: source.partition,
       deliveryCount,
     })
-    delivery.acknowledge(this.#consumption.outcome)
+    const { outcome } = this.#consumption
+    if (outcome === 'reject' || (outcome === 'release' && deliveryCount >= this.#deliveryLimit))
+      await this.#letters?.write(delivery, deliveryCount, outcome)
+    delivery.acknowledge(outcome)
     this.#unprinted--
     if (this.#printer.isDone) this.#ended.resolve()
     else this.#request(1)

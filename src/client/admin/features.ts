@@ -40,3 +40,9 @@ export async function raiseFeature(
   const answer = await client.askController(UpdateFeatures, { featureUpdates, validateOnly })
   requireSuccess(answer.errorCode, answer.errorMessage)
 }
+
+/** Returns the level of each feature that the cluster uses, as any one broker knows it. */
+export async function readFinalizedFeatures(client: KafkaClient): Promise<Map<string, number>> {
+  const { finalizedFeatures } = await client.ask(ApiVersions, SOFTWARE)
+  return new Map(finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+}

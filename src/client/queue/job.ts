@@ -1,6 +1,6 @@
 /** A job as the handler of a worker sees it: one delivery of one record. */
 import { headersByName } from '../../protocol/new-record.ts'
-import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
+import type { ShareDelivery } from '../share/held-records.ts'
 
 /** The header that a scheduled job has in its schedule topic, and with other fields in its queue. */
 export const SCHEDULE_HEADER = 'loggerhead.schedule'
@@ -31,7 +31,7 @@ export interface Job {
   readonly headers: Readonly<Record<string, Buffer | null | readonly (Buffer | null)[]>>
   /** The ID and due time, if this is a delayed or repeating job. */
   readonly schedule: ScheduledRun | undefined
-  /** The delivery count: 1 for the first attempt. */
+  /** The number of this attempt. The first is 1. */
   readonly attempt: number
   /**
    * Aborted when the handler's result will be ignored: the lock was lost, the job timed out, or `close`
@@ -39,8 +39,8 @@ export interface Job {
    */
   readonly signal: AbortSignal
   /**
-   * Rejects the job permanently once the handler finishes, even if it throws. The record goes to the group's
-   * dead-letter topic, if it has one.
+   * Gives the job up once the handler finishes, even if it throws. The job goes to the group's dead-letter
+   * topic, and `onError` is called.
    *
    * @example
    * ```ts
@@ -53,8 +53,8 @@ export interface Job {
    */
   reject(): void
   /**
-   * Releases the job for redelivery once the handler finishes. This works like throwing, but reports no
-   * error. The attempt counts towards the delivery limit.
+   * Releases the job once the handler finishes, so that it runs again after the group's backoff. This works
+   * like throwing, but `onError` is called only if it was the last attempt, and the job is given up.
    *
    * @example
    * ```ts
@@ -77,11 +77,13 @@ export interface Job {
  * - `closed`: the handler was still running after `closeTimeoutMs`. The record is released.
  * - `lock-lost`: the lock was lost while the handler was running. Another worker may have the record.
  * - `unconfirmed`: the handler finished, but the broker did not confirm the result. The job may run again.
+ * - `given-up`: the job will not run again, because it was rejected or its last attempt did not succeed. If
+ *   that attempt had an error of its own, this one follows it.
  */
-export type JobErrorCode = 'failed' | 'timed-out' | 'closed' | 'lock-lost' | 'unconfirmed'
+export type JobErrorCode = 'failed' | 'timed-out' | 'closed' | 'lock-lost' | 'unconfirmed' | 'given-up'
 
 /**
- * An error that affects one job. Its `cause` is what the handler threw, or the reason the lock was lost.
+ * An error that affects one job. Its `cause` is what the handler threw, or why the attempt was aborted.
  *
  * @example
  * ```ts
@@ -116,33 +118,32 @@ export class RunningJob implements Job {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly attempt: number
-  readonly #delivery: ShareDelivery
+  readonly #record: ShareDelivery['record']
   #headers: Job['headers'] | undefined
   #controller: AbortController | undefined
-  #chosen: AcknowledgeOutcome | undefined
+  #chosen: 'release' | 'reject' | undefined
 
-  constructor(delivery: ShareDelivery) {
-    const { source, record } = delivery
+  constructor({ source, record }: Pick<ShareDelivery, 'source' | 'record'>, attempt: number) {
     this.topic = source.topic
     this.partition = source.partition
     this.offset = record.offset
     this.timestamp = record.timestamp
     this.key = record.key
     this.value = record.value
-    this.attempt = delivery.deliveryCount
-    this.#delivery = delivery
+    this.attempt = attempt
+    this.#record = record
   }
 
   get headers(): Job['headers'] {
     this.#headers ??= headersByName(
-      this.#delivery.record.headers.filter(header => !isScheduleHeader(header)),
+      this.#record.headers.filter(header => !isScheduleHeader(header)),
       bytes => bytes,
     )
     return this.#headers
   }
 
   get schedule(): Job['schedule'] {
-    const text = this.#delivery.record.headers.findLast(isScheduleHeader)?.value
+    const text = this.#record.headers.findLast(isScheduleHeader)?.value
     if (!text) return undefined
     // Any producer can write such a header.
     try {
@@ -171,9 +172,9 @@ export class RunningJob implements Job {
     this.#chosen = 'release'
   }
 
-  /** Acknowledges the record with the outcome that the handler has chosen, or else with this one. */
-  finish(outcome: AcknowledgeOutcome): void {
-    this.#delivery.acknowledge(this.#chosen ?? outcome)
+  /** The outcome that the handler has asked for, if any. */
+  get chosen(): 'release' | 'reject' | undefined {
+    return this.#chosen
   }
 
   abort(reason: JobError): void {

@@ -2,8 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
+import { LOCK_MS, playWorkers as play } from '../../../test/support/fixtures/worker-scene.ts'
 import { configure } from '../../../test/workloads/topics.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { CreatePartitions } from '../../protocol/messages/create-partitions.ts'
@@ -13,89 +12,15 @@ import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { describeConfigs } from '../admin/configs.ts'
 import { describeGroup } from '../groups.ts'
-import { KafkaClient } from '../kafka-client.ts'
 import type { ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
-import { fetchShareOffsets } from '../share/share-offsets.ts'
-import { configureShareGroup, prepareShareGroup } from '../share/share-start.ts'
-import { type Job, JobError } from './job.ts'
+import { alterShareOffsets } from '../share/share-offsets.ts'
+import { configureShareGroup } from '../share/share-settings.ts'
+import { prepareShareGroup } from '../share/share-start.ts'
+import type { Job, JobError } from './job.ts'
 import { startQueue } from './job-queue.ts'
-import { type Handler, startWorker, type WorkerOptions } from './worker.ts'
 
-const LOCK_MS = 2_000
 const never = () => new Promise(() => {})
-
-/** Brokers in virtual time with the topic `jobs`, and workers of the group `g`. */
-class Scene {
-  readonly cluster: SimulatedCluster
-  /** `value#attempt` for each call of a handler. */
-  readonly calls: string[] = []
-  /** `value outcome` for each outcome that a broker has stored. */
-  readonly confirmed: string[] = []
-  readonly errors: Error[] = []
-  readonly hosts = new Map<string, SimulatedHost>()
-
-  constructor(cluster: SimulatedCluster) {
-    this.cluster = cluster
-  }
-
-  get now(): number {
-    return this.cluster.client.clock.mono()
-  }
-
-  get codes(): string[] {
-    return this.errors.map(error => (error instanceof JobError ? error.code : error.message))
-  }
-
-  connect(name: string, nodes: readonly number[] = this.cluster.nodes): KafkaClient {
-    this.hosts.set(name, new SimulatedHost(this.cluster.simulation, name))
-    const bootstrap = nodes.map(nodeId => ({ host: `broker-${nodeId}`, port: 9092 }))
-    return new KafkaClient({ bootstrap, world: this.hosts.get(name)!.boot() })
-  }
-
-  work(handler: Handler, options: Partial<WorkerOptions> = {}, name = 'worker') {
-    const settings = { group: 'g', topics: ['jobs'], from: 'start' as const, ...options }
-    return startWorker(
-      this.connect(name),
-      {
-        ...settings,
-        onError: error => this.errors.push(error),
-        confirmed: ({ record }, outcome) => this.confirmed.push(`${record.value} ${outcome}`),
-      },
-      job => {
-        this.calls.push(`${job.value}#${job.attempt}`)
-        return handler(job)
-      },
-    )
-  }
-
-  async add(values: string[], partition?: number): Promise<void> {
-    await using queue = await startQueue(this.connect('producer'), 'jobs')
-    await Promise.all(values.map(value => queue.add({ value, partition })))
-  }
-
-  confirm(count: number, withinMs?: number): Promise<void> {
-    return this.cluster.until(() => this.confirmed.length >= count, withinMs)
-  }
-
-  async lag(): Promise<number> {
-    return (await fetchShareOffsets(this.cluster.client, 'g')).reduce((sum, { lag }) => sum + lag, 0)
-  }
-}
-
-/** Plays a story. `replicas` has the brokers of each partition. */
-function play(story: (fixture: Scene, cluster: SimulatedCluster) => Promise<void>, replicas = [[1]]) {
-  const brokers = Math.max(...replicas.flat())
-  const settings = {
-    'offsets.topic.num.partitions': 1,
-    'share.coordinator.state.topic.num.partitions': 1,
-    'group.share.record.lock.duration.ms': LOCK_MS,
-  }
-  return SimulatedCluster.playOn({ brokers, settings }, async cluster => {
-    await cluster.createTopic('jobs', replicas)
-    await story(new Scene(cluster), cluster)
-  })
-}
 
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => String(index))
 const THREE_LEADERS = [
@@ -126,6 +51,7 @@ test('returning accepts a job, throwing and release have it delivered again, and
     expect(fixture.errors).toMatchObject([
       { code: 'failed', cause, message: 'job jobs-0@1, attempt 1: no answer' },
       { code: 'failed', job: { offset: 3 } },
+      { code: 'given-up', cause, job: { offset: 3 } },
     ])
     expect(await fixture.lag()).toBe(0)
   }))
@@ -158,7 +84,7 @@ test('a handler can destructure its job', () =>
     await fixture.add(['bad'])
     await fixture.work(({ reject }) => reject())
     await fixture.confirm(1)
-    expect([fixture.confirmed, fixture.codes]).toEqual([['bad reject'], []])
+    expect([fixture.confirmed, fixture.codes]).toEqual([['bad reject'], ['given-up']])
   }))
 
 test('a queue refuses options in a second argument, as BullMQ has them', () =>
@@ -224,7 +150,11 @@ test('a worker that is cut off aborts its job before another worker gets it, and
       job.reject()
     })
     await fixture.confirm(1)
-    expect([wasAborted, fixture.confirmed, fixture.codes]).toEqual([true, ['a reject'], ['lock-lost']])
+    expect([wasAborted, fixture.confirmed, fixture.codes]).toEqual([
+      true,
+      ['a reject'],
+      ['lock-lost', 'given-up'],
+    ])
   }))
 
 test('a restart of the broker aborts running jobs, which keep their places, and the worker goes on', () =>
@@ -281,18 +211,14 @@ test('close releases a job that does not end in time', () =>
     expect((fixture.errors[0] as JobError).job.signal.aborted).toBe(true)
   }))
 
-test('without from, a new group gets the jobs that are added after the worker has started', () =>
-  play(async (fixture, cluster) => {
+test('with from: end, a new group gets the jobs that are added after the worker has started', () =>
+  play(async fixture => {
     await fixture.add(['old'])
-    await (await fixture.work(() => {}, { from: undefined })).close()
+    await (await fixture.work(() => {}, { from: 'end' })).close()
     await fixture.add(['new'])
-    await fixture.work(() => {}, { from: undefined })
+    await fixture.work(() => {})
     await fixture.confirm(1)
     expect(fixture.calls).toEqual(['new#1'])
-    const settings = await describeConfigs(cluster.client, { type: 'group', name: 'g' }, [
-      'share.auto.offset.reset',
-    ])
-    expect(settings).toMatchObject([{ isDefault: true }])
   }))
 
 test('a member whose session has expired joins again', () =>
@@ -309,9 +235,10 @@ test('a member whose session has expired joins again', () =>
   }))
 
 test.each([undefined, 'end'] as const)(
-  'a worker with from: %s repeats no job if its group is deleted in its absence',
+  'a worker with from: %s repeats no job if its group, which starts at the end, is deleted in its absence',
   from =>
     play(async (fixture, cluster) => {
+      await alterShareOffsets(cluster.client, 'g', [{ topic: 'jobs', partition: 0, offset: 0 }])
       await fixture.work(() => {}, { from })
       await cluster.deleteTopic('jobs')
       await cluster.createTopic('jobs', [[1]])

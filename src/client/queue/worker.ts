@@ -7,16 +7,19 @@
  *   that exceeds the job timeout loses its place, because nothing can stop it. It could still crash the
  *   process, so suspects wait for it.
  * - Once a job's signal is aborted, the result of its handler is ignored.
- * - Each job that goes wrong is reported.
+ * - Each job that goes wrong is reported. `FailedJobs` decides what becomes of it.
  */
 import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { isFinalResponse } from '../retry.ts'
+import { isNewGroup, setUpShareGroup } from '../share/group-defaults.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
-import { configureShareGroup, ISOLATION, requireShareTopics } from '../share/share-start.ts'
+import { configureShareGroup, ISOLATION } from '../share/share-settings.ts'
+import { requireShareTopics } from '../share/share-start.ts'
+import { FailedJobs } from './failed-jobs.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
 import { JobScheduler } from './schedules/job-scheduler.ts'
 
@@ -27,21 +30,22 @@ export type Handler = (job: Job) => unknown
 export interface WorkerOptions {
   /** The share group. Each job is delivered to one worker in each group. */
   group: string
-  /** The topics to take jobs from. The broker creates missing topics if its settings allow that. */
+  /** The topics to take jobs from. Missing topics are created, if the broker's settings allow that. */
   topics: readonly string[]
   /** The maximum number of jobs to run concurrently. The default is 1. */
   concurrency?: number
   /**
-   * Where the group starts in a topic that it has not read before. By default, a new group starts at the end.
-   * The worker updates the group's `share.auto.offset.reset` setting if it differs, which requires
-   * ALTER_CONFIGS on the group. On Loggerhead, a topic that is recreated while the worker is running is
-   * always read from the start.
+   * Where the group starts in a topic that it has not read before. By default, a new group starts at the
+   * oldest job. The worker updates the group's `share.auto.offset.reset` setting if it differs, which
+   * requires ALTER_CONFIGS on the group. On Loggerhead, a topic that is recreated while the worker is running
+   * is always read from the start.
    */
   from?: 'start' | 'end' | undefined
   /**
    * Group settings, such as `{ 'share.delivery.count.limit': 10 }`. As with `from`, the worker updates those
    * that differ. They apply to every worker in the group, and persist after this worker stops. Durations can
-   * have a unit, as in `'30s'`.
+   * have a unit, as in `'30s'`. Unless you choose otherwise, a new group gets a backoff that starts at one
+   * second, and keeps the jobs that it gives up in the topic `dlq.GROUP`.
    */
   config?: Readonly<Record<string, string | number | boolean>>
   /**
@@ -57,8 +61,9 @@ export interface WorkerOptions {
   /** How long `close` waits for running jobs, in milliseconds. The default is 30 seconds. */
   closeTimeoutMs?: number
   /**
-   * Called with a `JobError` for each job that fails, and with other errors while the brokers are unreachable
-   * or refuse the worker. The worker keeps running. By default, errors are printed to stderr.
+   * Called with a `JobError` for each attempt that fails and each job that is given up, and with other errors
+   * while the brokers are unreachable or refuse the worker. The worker keeps running. By default, errors are
+   * printed to stderr.
    */
   onError?: (error: Error) => void
 }
@@ -122,14 +127,17 @@ class JobRunner implements Worker {
   readonly #options: Settings
   readonly #handler: Handler
   readonly #consumer: ShareConsumer
+  readonly #failed: FailedJobs
   readonly #jobTimeoutMs: number
   /** The jobs that have a place, oldest first. So one timer serves all their timeouts. */
   readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
-  readonly #overdue = new Map<ShareDelivery, Timer>()
+  readonly #overdue = new Map<RunningJob, Timer>()
   #scheduler: JobScheduler | undefined
   /** Whether the group is known to have an isolation level. */
   #isIsolated = false
+  /** Whether the group had the defaults of a new one when the worker started. A reset erases them. */
+  #hadDefaults = false
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -146,24 +154,35 @@ class JobRunner implements Worker {
     this.#consumer = new ShareConsumer(client, {
       group,
       topics: [...new Set(topics)],
-      deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
+      deliver: delivery => this.#deliver(delivery),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
       isWorking: () => this.#running.size + this.#overdue.size > 0,
       restoring: () => this.#restoreSettings(),
       failed: onError,
-      ...(confirmed && { confirmed }),
+      confirmed: (delivery, outcome) => {
+        if (outcome !== 'accept') this.#failed.confirmed(delivery)
+        confirmed?.(delivery, outcome)
+      },
+      limited: deliveryLimit => this.#failed.setLimit(deliveryLimit),
+      abandoned: record => this.#failed.reportAbandoned(record),
+    })
+    this.#failed = new FailedJobs(client, this.#consumer, {
+      ...options,
+      hasPlace: () => this.#running.size < (options.concurrency ?? 1),
+      run: (delivery, attempt) => this.#run(delivery, attempt),
     })
   }
 
   async start(): Promise<void> {
-    const { topics, concurrency = 1, schedules = true, onError } = this.#options
+    const { group, topics, concurrency = 1, schedules = true, onError } = this.#options
     try {
       const topicIds = await requireShareTopics(this.#client, { topics, allowCreate: true })
-      await Promise.all([
-        configureShareGroup(this.#client, this.#options),
-        // A worker can run jobs although it does not reach the controller.
-        this.#ensureIsolation(),
-      ])
+      const isNew = await isNewGroup(this.#client, group)
+      await setUpShareGroup(this.#client, this.#options, isNew)
+      this.#isIsolated = isNew
+      // The worker of an existing group can run jobs although it does not reach the controller.
+      const [policy] = await Promise.all([this.#failed.readPolicy(), this.#ensureIsolation()])
+      this.#hadDefaults = isNew || policy.deadLetterTopic !== undefined
       await this.#consumer.start(topicIds)
     } catch (error) {
       await this.close()
@@ -195,9 +214,8 @@ class JobRunner implements Worker {
   async #ensureIsolation(): Promise<Error | undefined> {
     const { group, topics, config = {} } = this.#options
     if (this.#isIsolated || ISOLATION in config) return undefined
-    const defaults = { group, topics, config: { [ISOLATION]: 'read_committed' }, keepsChosen: true }
     try {
-      await configureShareGroup(this.#client, defaults)
+      await configureShareGroup(this.#client, { group, topics, defaults: { [ISOLATION]: 'read_committed' } })
       this.#isIsolated = true
       return undefined
     } catch (error) {
@@ -209,10 +227,8 @@ class JobRunner implements Worker {
   async #restoreSettings(): Promise<void> {
     this.#isIsolated = false
     await this.#client.refresh(this.#options.topics)
-    const [refusal, isolationError] = await Promise.all([
-      refusalOf(configureShareGroup(this.#client, this.#options)),
-      this.#ensureIsolation(),
-    ])
+    const refusal = await refusalOf(setUpShareGroup(this.#client, this.#options, this.#hadDefaults))
+    const isolationError = await this.#ensureIsolation()
     if (isolationError && !isFinalResponse(isolationError)) throw isolationError
     if (refusal && !this.#closing) this.#options.onError(refusal)
   }
@@ -220,6 +236,7 @@ class JobRunner implements Worker {
   async #close(): Promise<void> {
     const { closeTimeoutMs = CLOSE_TIMEOUT_MS } = this.#options
     const schedulerClosed = this.#scheduler?.close()
+    this.#failed.stopRetrying()
     const waited = Promise.withResolvers<void>()
     const timer = Number.isFinite(closeTimeoutMs)
       ? this.#clock.after(closeTimeoutMs, waited.resolve, 'worker-close')
@@ -236,12 +253,18 @@ class JobRunner implements Worker {
     const what = `still running ${closeTimeoutMs} ms after the worker started closing (closeTimeoutMs)`
     for (const [delivery, { job }] of this.#running)
       this.#abandon(delivery, new JobError('closed', job, what))
-    await Promise.all([this.#consumer.close(), schedulerClosed])
+    await Promise.all([this.#failed.close().then(() => this.#consumer.close()), schedulerClosed])
     await this.#client.close()
   }
 
-  #run(delivery: ShareDelivery): void {
-    const job = new RunningJob(delivery)
+  #deliver(delivery: ShareDelivery): void {
+    if (this.#failed.takeReserved(delivery)) this.#consumer.request(1)
+    else if (this.#isOver) this.#failed.add(delivery, new RunningJob(delivery, delivery.deliveryCount))
+    else this.#run(delivery, delivery.deliveryCount)
+  }
+
+  #run(delivery: ShareDelivery, attempt: number): void {
+    const job = new RunningJob(delivery, attempt)
     this.#running.set(delivery, { job, deadlineMs: this.#clock.mono() + this.#jobTimeoutMs })
     if (!this.#timeout) this.#watchTimeouts()
     try {
@@ -255,13 +278,16 @@ class JobRunner implements Worker {
   }
 
   #returned(delivery: ShareDelivery, job: RunningJob): void {
-    job.finish('accept')
-    this.#free(delivery)
+    if (!job.isAborted) {
+      if (job.chosen) this.#failed.add(delivery, job, job.chosen)
+      else delivery.acknowledge('accept')
+    }
+    this.#free(delivery, job)
   }
 
   #threw(delivery: ShareDelivery, job: RunningJob, cause: unknown): void {
-    job.finish('release')
-    this.#free(delivery)
+    if (!job.isAborted) this.#failed.add(delivery, job, job.chosen, cause)
+    this.#free(delivery, job)
     // A handler usually throws because of its signal, and that reason was reported already.
     if (job.isAborted) return
     const message: unknown = Error.isError(cause) ? cause.message : cause
@@ -269,29 +295,35 @@ class JobRunner implements Worker {
     this.#options.onError(new JobError('failed', job, what, { cause }))
   }
 
-  #free(delivery: ShareDelivery): void {
-    this.#overdue.get(delivery)?.cancel()
-    this.#overdue.delete(delivery)
-    if (!this.#running.delete(delivery)) return
+  #free(delivery: ShareDelivery, job: RunningJob): void {
+    this.#overdue.get(job)?.cancel()
+    this.#overdue.delete(job)
+    // After a timeout, the same delivery may be running its next attempt.
+    if (this.#running.get(delivery)?.job !== job) return
+    this.#running.delete(delivery)
     this.#consumer.request(1)
+    this.#failed.offerPlace()
     if (this.#running.size === 0) this.#onIdle()
   }
 
   #lost(delivery: ShareDelivery, cause: Error, outcome: AcknowledgeOutcome | undefined): void {
+    this.#failed.forget(delivery)
     const job = this.#running.get(delivery)?.job
     if (job) {
       this.#abort(job, new JobError('lock-lost', job, `the lock was lost: ${cause.message}`, { cause }))
     } else if (outcome) {
       const what = `the broker did not confirm the ${outcome}, so the job may run again: ${cause.message}`
-      this.#options.onError(new JobError('unconfirmed', new RunningJob(delivery), what, { cause }))
+      const finished = new RunningJob(delivery, delivery.deliveryCount)
+      this.#options.onError(new JobError('unconfirmed', finished, what, { cause }))
     }
   }
 
   /** Stops waiting for a handler, and releases its record. */
   #abandon(delivery: ShareDelivery, error: JobError): void {
     const { job } = this.#running.get(delivery)!
-    delivery.acknowledge('release')
-    this.#free(delivery)
+    // A job that was aborted before has lost its lock.
+    if (!job.isAborted) this.#failed.add(delivery, job, 'release', error)
+    this.#free(delivery, job)
     this.#abort(job, error)
   }
 
@@ -308,8 +340,8 @@ class JobRunner implements Worker {
       for (const [delivery, { job, deadlineMs }] of this.#running) {
         if (deadlineMs > this.#clock.mono()) break
         this.#abandon(delivery, new JobError('timed-out', job, what))
-        const forget = () => this.#free(delivery)
-        this.#overdue.set(delivery, this.#clock.after(OVERDUE_MS, forget, 'job-overdue'))
+        const forget = () => this.#free(delivery, job)
+        this.#overdue.set(job, this.#clock.after(OVERDUE_MS, forget, 'job-overdue'))
       }
       this.#timeout = undefined
       this.#watchTimeouts()

@@ -22,11 +22,12 @@ import type { AcquiredReader } from './acquired-records.ts'
 import type { AssignedSharePartition, DeliveryEvents, ShareDelivery } from './held-records.ts'
 import { isRetriableShareError, RetryBackoff } from './retry-backoff.ts'
 import { type ShareAssignment, ShareMember, type ShareMemberOptions } from './share-member.ts'
-import { type FetchLimits, ShareSessionHandler } from './share-session-handler.ts'
+import { type FetchLimits, type LeaderNotices, ShareSessionHandler } from './share-session-handler.ts'
 
 /** The callbacks must not throw. */
 export interface ShareConsumerOptions
   extends DeliveryEvents,
+    LeaderNotices,
     FetchLimits,
     Pick<ShareMemberOptions, 'restoring'> {
   readonly group: string

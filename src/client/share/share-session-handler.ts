@@ -37,7 +37,22 @@ export interface FetchLimits {
   readonly headersMax?: number
 }
 
-export interface ShareSessionOptions extends DeliveryEvents, FetchLimits {
+/** A record that was given up because its last delivery has ended without an acknowledgement. */
+export interface AbandonedRecord {
+  readonly source: AssignedSharePartition
+  readonly offset: number
+  readonly deliveryCount: number
+}
+
+/** What Loggerhead tells its own clients in a fetch, and Apache Kafka does not. */
+export interface LeaderNotices {
+  /** Called with the number of deliveries after which the leader gives a record up. It may be Infinity. */
+  limited?(deliveryLimit: number): void
+  /** Called in one member of the group, unless the leader changes first. */
+  abandoned?(record: AbandonedRecord): void
+}
+
+export interface ShareSessionOptions extends DeliveryEvents, LeaderNotices, FetchLimits {
   readonly group: string
   readonly memberId: string
   readonly renewsLocks?: boolean
@@ -267,6 +282,7 @@ export class ShareSessionHandler {
     this.hasBacklog = false
     this.hasSuspect = answer.hasSuspect
     this.mustDrain = answer.mustDrain
+    this.#notify(answer)
     for (const { topicId, partitions } of answer.responses)
       for (const part of partitions)
         this.#receive(topicId, part, decoded.get(part) ?? [], sentMs + this.#lockMs, deliveries)
@@ -276,6 +292,14 @@ export class ShareSessionHandler {
     if (deliveries.length === 0) return
     this.#acquiredMs = this.#clock.mono()
     this.#watchLocks()
+  }
+
+  #notify({ deliveryLimit, abandonedRecords }: DecodedResponseOf<typeof ShareFetch>): void {
+    if (deliveryLimit !== 0) this.#options.limited?.(deliveryLimit < 0 ? Infinity : deliveryLimit)
+    for (const { topicId, partitionIndex, offset, deliveryCount } of abandonedRecords) {
+      const source = this.#slots.get(keyOf(topicId, partitionIndex))?.held.source
+      if (source) this.#options.abandoned?.({ source, offset, deliveryCount })
+    }
   }
 
   async #decode({

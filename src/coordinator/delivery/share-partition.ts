@@ -72,6 +72,8 @@ export interface ArchivedOffsets {
   readonly first: number
   readonly last: number
   readonly cause: 'reject' | 'exhausted' | 'deleted'
+  /** The number of their last delivery, if it has ended without an acknowledgement. */
+  readonly abandonedDelivery?: number | undefined
 }
 
 /** The common parts of all share partitions of one group. The settings may change at any time. */
@@ -376,6 +378,7 @@ export class SharePartition {
   /** Releases records that their member has not acknowledged. */
   #abandon(range: InFlightRange, now: number): InFlightState {
     const { count, hasNeighbours } = range.status
+    if (!hasNeighbours && this.isLastDelivery(count)) return this.#exhaust(range, count)
     if (!hasNeighbours) return this.#release(range, now, this.#suspicionAfter(count))
     return this.#release({ ...range, status: inFlightState('acquired', count - 1) }, now, SUSPECT)
   }
@@ -384,17 +387,19 @@ export class SharePartition {
     return count > 0 && count + 1 >= this.#group.settings.deliveryLimit ? SUSPECT : ''
   }
 
-  #giveUp(range: InFlightRange, cause: ArchivedOffsets['cause']): void {
+  #giveUp(range: InFlightRange, cause: ArchivedOffsets['cause'], abandonedDelivery?: number): void {
     this.#group.counts[cause] += offsetCountOf(range)
-    this.#givenUp.push({ first: range.first, last: range.last, cause })
+    this.#givenUp.push({ first: range.first, last: range.last, cause, abandonedDelivery })
+  }
+
+  #exhaust(range: InFlightRange, abandonedDelivery?: number): InFlightState {
+    this.#giveUp(range, 'exhausted', abandonedDelivery)
+    return this.#reject(range, EXHAUSTED)
   }
 
   #release(range: InFlightRange, now: number, label = ''): InFlightState {
     const { count } = range.status
-    if (this.isLastDelivery(count)) {
-      this.#giveUp(range, 'exhausted')
-      return this.#reject(range, EXHAUSTED)
-    }
+    if (this.isLastDelivery(count)) return this.#exhaust(range)
     this.#recordChange(range, DeliveryState.AVAILABLE)
     return inFlightState('released', count, label, now + this.#backoffMsAfter(count))
   }

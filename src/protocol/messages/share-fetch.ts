@@ -78,5 +78,11 @@ export const ShareFetch = api(78, 'ShareFetch', {
     hasSuspect: bool.since(2).tagged(OWN_TAGS),
     /** Ours: the member must fetch from no other broker, so that it becomes free for such a record. */
     mustDrain: bool.since(2).tagged(OWN_TAGS + 1),
+    /** Ours: the number of deliveries after which a record is given up. −1 means never, and 0 unknown. */
+    deliveryLimit: int16.since(2).tagged(OWN_TAGS + 2),
+    /** Ours: records that were given up because their last delivery has ended without an acknowledgement. */
+    abandonedRecords: arrayOf({ topicId: uuid, partitionIndex: int32, offset: int64, deliveryCount: int16 })
+      .since(2)
+      .tagged(OWN_TAGS + 3),
   },
 })

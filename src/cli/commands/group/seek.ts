@@ -4,6 +4,7 @@ import { commitOffsets, type PartitionOffset } from '../../../client/group-offse
 import { offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds, type SeekTarget } from '../../../client/offsets.ts'
+import { setUpShareGroup } from '../../../client/share/group-defaults.ts'
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
 import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
@@ -42,6 +43,8 @@ export async function seekGroup(run: ClusterRun<SeekOptions>, name: string): Pro
   const offsets = sortPartitions(await withinBounds(run, onlyTopics(wanted, options)))
   if (options.toGroup !== undefined) await warnSkipped(run, options.toGroup, offsets)
   const store = options.share || group?.type === 'share' ? alterShareOffsets : commitOffsets
+  if (options.share && !group && !options.dry)
+    await setUpShareGroup(client, { group: name, topics: [...new Set(offsets.map(({ topic }) => topic))] })
   if (!options.dry) await store(client, name, offsets)
   await printMoves(run, before, offsets)
 }

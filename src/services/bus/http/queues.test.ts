@@ -7,7 +7,7 @@ import { type BusClient, BusFixture } from '../../../../test/support/fixtures/bu
 import { deleteTopics } from '../../../client/topics.ts'
 
 const QUEUE = 'POST /events/v1/queues/mailer'
-const DEMAND = { topics: ['mails'], from: 'earliest', waitMs: 0 }
+const DEMAND = { topics: ['mails'], waitMs: 0 }
 const settings = { 'group.share.record.lock.duration.ms': 2_000 }
 
 interface Delivered {
@@ -26,7 +26,7 @@ const settle = (client: BusClient, action: string, ...some: readonly Pick<Delive
   client.fetch(`${QUEUE}/${action}`, { receipts: some.map(({ receipt }) => receipt) })
 const shown = (some: Delivered[]) => some.map(({ event, deliveryCount }) => `${event.data}#${deliveryCount}`)
 
-test('a released event comes again, and one that is accepted or rejected does not', () =>
+test('a released event comes again after a backoff, and a rejected one becomes a dead letter', () =>
   BusFixture.play(async fixture => {
     await fixture.console.createTopic('mails')
     await fixture.console.produce('mails', ['a', 'b', 'c', '9223372036854775807'])
@@ -35,7 +35,10 @@ test('a released event comes again, and one that is accepted or rejected does no
     expect((await fixture.fetch(`${QUEUE}/receive`, DEMAND)).text).toContain('"data":9223372036854775807')
     expect((await settle(fixture, 'release', b!)).status).toBe(204)
     expect((await settle(fixture, 'reject', c!)).status).toBe(204)
-    expect(shown(await receive(fixture, { max: 10 }))).toEqual(['b#2'])
+    expect(await receive(fixture, { max: 10 })).toEqual([])
+    expect(shown(await receive(fixture, { max: 10, waitMs: 1_000 }))).toEqual(['b#2'])
+    const letters = await fixture.fetch('POST /events/v1/queues/reader/receive', { topics: ['dlq.mailer'] })
+    expect(shown(letters.json.deliveries)).toEqual(['c#1'])
     const forged = { receipt: a!.receipt.replace(/[^.]+$/, 'A'.repeat(22)) }
     const { status, json } = await settle(fixture, 'ack', a!, b!, forged, { receipt: '__proto__' })
     expect([status, json.receipts]).toEqual([409, [b!.receipt, forged.receipt, '__proto__']])
@@ -49,7 +52,7 @@ test('the events of a dead worker come again after their lock, which only extend
       const [slow, dead] = await receive(fixture, { max: 2 })
       await fixture.cluster.pause(1_500)
       expect((await settle(fixture, 'extend', slow!)).status).toBe(204)
-      expect(shown(await receive(fixture, { max: 2, waitMs: 1_000 }))).toEqual(['dead#2'])
+      expect(shown(await receive(fixture, { max: 2, waitMs: 1_800 }))).toEqual(['dead#2'])
       expect((await settle(fixture, 'ack', dead!)).json.error).toBe('STALE_RECEIPT')
       expect((await settle(fixture, 'ack', slow!)).status).toBe(204)
     },
@@ -102,7 +105,10 @@ test('a user needs the permissions of a share consumer, and cannot use the recei
     async fixture => {
       await fixture.console.createTopic('mails')
       await fixture.console.produce('mails', ['a'])
+      const refusal = await fixture.as('bob').fetch(`${QUEUE}/receive`, DEMAND)
+      expect([refusal.status, refusal.json.message]).toEqual([403, expect.stringContaining('ALTER_CONFIGS')])
       const [a] = await receive(fixture)
+      expect(await receive(fixture.as('bob'))).toEqual([])
       expect((await settle(fixture.as('eve'), 'ack', a!)).status).toBe(409)
       const { status, json } = await fixture.as('eve').fetch(`${QUEUE}/receive`, { topics: ['mails'] })
       expect([status, json.message]).toEqual([
@@ -111,7 +117,7 @@ test('a user needs the permissions of a share consumer, and cannot use the recei
       ])
       expect((await settle(fixture, 'ack', a!)).status).toBe(204)
     },
-    { users: { eve: ['READ GROUP mailer'] } },
+    { users: { eve: ['READ GROUP mailer'], bob: ['READ GROUP mailer', 'READ TOPIC mails'] } },
   ))
 
 test('members are limited, leave their group when they are idle, and report a deleted topic', () =>

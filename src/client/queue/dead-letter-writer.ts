@@ -1,0 +1,62 @@
+/** Writes the dead letters of a share group whose brokers cannot, in the form that they would have. */
+import type { KafkaClient } from '../kafka-client.ts'
+import type { ShareDelivery } from '../share/held-records.ts'
+import { ensureDeadLetterTopic } from '../share/job-topics.ts'
+import type { RetryPolicy } from '../share/retry-policy.ts'
+import type { ShareSettings } from '../share/share-settings.ts'
+import { JobSender } from './job-sender.ts'
+
+const HEADER_PREFIX = '__dlq.errors.'
+/** The reasons in Kafka's words (KIP-1191), by the outcome of the last attempt. */
+const REASONS = {
+  reject: 'Offset rejected by client.',
+  release: 'Offset delivery count exceeded the threshold.',
+}
+
+export class DeadLetterWriter {
+  readonly #client: KafkaClient
+  readonly #group: string
+  readonly #copies: boolean
+  readonly #sender: JobSender
+
+  /** Returns undefined if the brokers write the letters, or the group has none. */
+  static ifNeeded(
+    client: KafkaClient,
+    start: ShareSettings,
+    { deadLetterTopic, memberLetters }: RetryPolicy,
+  ) {
+    return memberLetters && new DeadLetterWriter(client, start, deadLetterTopic!, memberLetters.copies)
+  }
+
+  private constructor(client: KafkaClient, { group, topics }: ShareSettings, name: string, copies: boolean) {
+    this.#client = client
+    this.#group = group
+    this.#copies = copies
+    const prepare = () => ensureDeadLetterTopic(client, { name, topics, writer: 'member' })
+    this.#sender = new JobSender(client, name, prepare)
+  }
+
+  /** Resolves when the letter is stored. Only then may the caller give the record up. */
+  async write({ source, record }: ShareDelivery, attempt: number, outcome: keyof typeof REASONS) {
+    const facts = {
+      topic: source.topic,
+      partition: source.partition,
+      offset: record.offset,
+      group: this.#group,
+      'delivery.count': attempt,
+      message: REASONS[outcome],
+      'topic.id': source.topicId,
+    }
+    const { key, value, headers } = this.#copies ? record : { key: null, value: null, headers: [] }
+    await this.#sender.send({
+      key,
+      value,
+      headers: [
+        // A record that was a dead letter itself has the headers of that one.
+        ...headers.filter(header => !String(header.key).startsWith(HEADER_PREFIX)),
+        ...Object.entries(facts).map(([name, fact]) => ({ key: HEADER_PREFIX + name, value: String(fact) })),
+      ],
+      timestamp: this.#client.clock.wall(),
+    })
+  }
+}
