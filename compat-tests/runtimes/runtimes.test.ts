@@ -135,6 +135,24 @@ describe.each(runtimes)('in $name,', ({ binary, flags }) => {
     }
   })
 
+  test('the command enforces the versions of TLS, and refuses ciphers that it would ignore', async () => {
+    const [port, tls] = [await freePort(), await freePort()]
+    const settings = {
+      listeners: `PLAINTEXT://127.0.0.1:${port},SSL://localhost:${tls}`,
+      'ssl.keystore.location': certificatePath('server.pem'),
+      'ssl.enabled.protocols': 'TLSv1.3',
+    }
+    await start(newFolder(), port, set(settings))
+    const upTo = (maxVersion: 'TLSv1.2' | 'TLSv1.3') =>
+      clientOf(tls, { ssl: { ca: certificateText('authority.pem'), maxVersion }, retry: { retries: 0 } })
+    await expect(send(upTo('TLSv1.2'), 'tea')).rejects.toThrow()
+    await send(upTo('TLSv1.3'), 'tea')
+
+    const ciphers = { listeners: 'SSL://localhost:0', 'ssl.cipher.suites': 'TLS_AES_256_GCM_SHA384' }
+    const args = [...flags, command, 'start', '--data', newFolder(), ...set({ ...settings, ...ciphers })]
+    expect((await run(pathOf(binary), args)).stderr).toContain('ssl.cipher.suites cannot be enforced')
+  })
+
   test('the command runs three nodes, and stops them', async () => {
     const port = await freePorts([0, 1, 2, 10_000, 10_001, 10_002])
     const args = ['--nodes', '3', '--port', String(port), ...set({})]

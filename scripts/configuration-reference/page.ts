@@ -39,7 +39,7 @@ Each source overrides the ones before it:
 4. The options of \`createBroker\`, for an embedded broker.
 
 \`loggerhead config\` shows the settings that differ from the defaults and where each came from; add \`--all\` to see every setting. Some settings
-can also be [changed at runtime](#changing-settings-while-the-broker-runs).
+can also be [changed at runtime](#changing-settings-while-the-broker-runs). Values can [come from variables and files](security.md#secrets-in-the-settings).
 
 ## The twenty settings that matter most
 
@@ -84,7 +84,8 @@ ${table(['Setting', 'Kafka', 'Loggerhead'], [...allSettings().values()].flatMap(
 
 ## Kafka settings that have no effect
 
-The broker accepts, validates and reports these settings, so that an existing Kafka configuration loads. If you set one, the broker logs it once.
+The broker accepts, validates and reports these settings, so that an existing Kafka configuration loads. If you set one, the broker logs it once. A value
+that would restrict something [stops the start](security.md#restrictions-that-cannot-be-enforced) instead.
 
 ### Features that are not implemented
 

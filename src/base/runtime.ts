@@ -2,7 +2,11 @@
 
 /** Bun and Deno have internals with the names of Node's, which need not behave the same. */
 export function runsOnNode(): boolean {
-  return !('bun' in process.versions || 'deno' in process.versions)
+  return runtimeName() === 'Node'
+}
+
+export function runtimeName(): 'Node' | 'Bun' | 'Deno' {
+  return 'bun' in process.versions ? 'Bun' : 'deno' in process.versions ? 'Deno' : 'Node'
 }
 
 /** Returns the user id of this process, for messages. Undefined on Windows. */

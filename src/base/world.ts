@@ -9,6 +9,7 @@ import type { Network } from './network.ts'
 import type { BucketOptions } from './objects/bucket.ts'
 import type { ObjectStore } from './objects/object-store.ts'
 import type { Random } from './random.ts'
+import type { SecretSources } from './secret-sources.ts'
 import type { Thread } from './thread.ts'
 
 export interface World {
@@ -23,6 +24,8 @@ export interface World {
   /** Describes how the installed files have changed since the start. Returns undefined if they have not. */
   findInstallationChange?: (() => Promise<string | undefined>) | undefined
   host: HostProcess
+  /** What placeholders in the settings can read. Without this, none can be resolved. */
+  secrets?: SecretSources | undefined
   /** Returns a new thread for long computations. Without this, they run on the event loop. */
   openThread?: (() => Thread) | undefined
   /** Returns a client for a bucket of S3. Without this, only a folder can be an object store. */

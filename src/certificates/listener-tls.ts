@@ -19,7 +19,7 @@ import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import { findPermissionAdvice, unreadableText } from '../base/file-permission.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
-import type { TlsContext, TlsServer, TlsVersion } from '../base/tls.ts'
+import type { TlsContext, TlsServer } from '../base/tls.ts'
 import {
   type CertificateViolation,
   validateCertificateUse,
@@ -37,7 +37,7 @@ import { PrincipalRules } from '../security/principal-rules.ts'
 import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
 import { hasKeyStore } from '../settings/security/certificate-sources.ts'
-import { opensslCiphers } from '../settings/tls-ciphers.ts'
+import { translateRestrictions } from '../settings/tls-ciphers.ts'
 import { tlsSettings } from '../settings/tls-settings.ts'
 import { validateHandshake } from './trial-handshake.ts'
 
@@ -339,10 +339,14 @@ async function load(
     const what = `ssl.client.auth=${asks} requires the CAs that sign client certificates`
     throw new KeyStoreError(`${what}: set ssl.truststore.location`)
   }
-  const ciphers = opensslCiphers(value('ssl.cipher.suites'))
+  const restrictions = translateRestrictions({
+    versions: value('ssl.enabled.protocols'),
+    newest: value('ssl.protocol'),
+    ciphers: value('ssl.cipher.suites'),
+  })
+  if (typeof restrictions === 'string') throw new KeyStoreError(restrictions)
   const { key, certificate } = identity ?? {}
-  const versions = versionsOf(value('ssl.enabled.protocols'), value('ssl.protocol'), ciphers)
-  return { identity, context: { key, certificate, authorities, versions, ciphers: ciphers?.join(':') } }
+  return { identity, context: { key, certificate, authorities, ...restrictions } }
 }
 
 type ReadValue = <N extends EffectiveName>(name: N) => SettingValueOf<N>
@@ -431,20 +435,4 @@ export function clientCertificatesOf(
 ): TlsServer['clientCertificates'] {
   const isMeant = protocol !== 'SASL_SSL' || settings.hasOwn(listener, 'ssl.client.auth')
   return isMeant ? settings.valueFor(listener, 'ssl.client.auth') : 'none'
-}
-
-function versionsOf(
-  enabled: readonly string[],
-  newest: string,
-  ciphers: readonly string[] | undefined,
-): TlsContext['versions'] {
-  const isNewAllowed = newest !== 'TLSv1.2' && (!ciphers || ciphers.some(name => name.startsWith('TLS_')))
-  const allowed = (['TLSv1.2', 'TLSv1.3'] satisfies TlsVersion[]).filter(
-    version => (enabled.length === 0 || enabled.includes(version)) && (version === 'TLSv1.2' || isNewAllowed),
-  )
-  if (allowed.length === 0)
-    throw new KeyStoreError(
-      'ssl.enabled.protocols, ssl.protocol and ssl.cipher.suites together allow no TLS version',
-    )
-  return { oldest: allowed[0]!, newest: allowed.at(-1)! }
 }

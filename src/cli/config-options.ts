@@ -6,6 +6,7 @@ import { unreadableText } from '../base/file-permission.ts'
 import { formatAddress } from '../base/network.ts'
 import { isDescriptorPath } from '../base/node/input-file.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
+import { processSecrets } from '../base/node/process-secrets.ts'
 import { allSettings } from '../services/catalogue.ts'
 import {
   type Config,
@@ -99,7 +100,13 @@ export async function folderConfigFrom(options: ConfigOptions): Promise<Config> 
 
 export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> {
   const files = await Promise.all(options.config.map(readConfigFile))
-  const sources = { files, env: process.env, flags: flagsOf(options), table: allSettings() }
+  const sources = {
+    files,
+    env: process.env,
+    flags: flagsOf(options),
+    table: allSettings(),
+    secrets: processSecrets,
+  }
   const { flag } = sources.flags.findLast(({ name }) => name === 'listeners') ?? {}
   const secured =
     (flag === '--port' || flag === '--host') && findSecuredListener({ ...sources, flags: options.set })

@@ -4,6 +4,7 @@ import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { didYouMean } from '../base/did-you-mean.ts'
 import type { LogLevel } from '../base/logger.ts'
 import { formatAddress } from '../base/network.ts'
+import type { SecretSources } from '../base/secret-sources.ts'
 import { allPorts, allSettings, closedPorts, type Services } from '../services/catalogue.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
 import { type Config, loadConfig } from '../settings/load.ts'
@@ -241,6 +242,7 @@ export function brokerConfigOf(
   options: BrokerOptions,
   issued?: IssuedCertificate,
   services?: Services,
+  secrets?: SecretSources,
 ): Config {
   requireKnownOptions(options, { ...COMMON_OPTIONS, host: true, httpPort: true }, 'createBroker', services)
   const consolePort = optionalPortOf(options, 'console')
@@ -269,7 +271,7 @@ export function brokerConfigOf(
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
   }
-  return loadConfig({ overrides, table: allSettings(services) })
+  return loadConfig({ overrides, table: allSettings(services), secrets })
 }
 
 /** Returns the topics of the options. Throws a `TypeError` if they have another shape. */

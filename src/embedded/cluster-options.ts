@@ -1,5 +1,6 @@
 /** The options of `createCluster`, and the settings of each broker that result from them. */
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
+import type { SecretSources } from '../base/secret-sources.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
 import { type Config, loadConfig, type SettingFlag } from '../settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../settings/security/certificate-settings.ts'
@@ -107,7 +108,7 @@ export function peerHostOf(nodeId: number): string {
 }
 
 /** Returns the settings of one broker. */
-export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
+export function nodeConfigOf(options: ClusterOptions, node: NodeStart, secrets?: SecretSources): Config {
   const { nodeId, nodeIds, ports, issued } = node
   const { dataDir, dev = dataDir === undefined } = options
   const { protocol, settings: security } = securityOf(options, issued)
@@ -154,12 +155,9 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     // reach this network.
     'loggerhead.cluster.secret': 'in this process',
   }
+  const load = (all: object) => loadConfig({ flags: flagsOf(all), table: allSettings(), secrets })
   const config = load(settings)
   return nodeId > 1 && usesSource(config, 'acme') ? load({ ...settings, ...NO_CHALLENGE_PORT }) : config
-}
-
-function load(settings: object): Config {
-  return loadConfig({ flags: flagsOf(settings), table: allSettings() })
 }
 
 function flagsOf(settings: object): SettingFlag[] {

@@ -130,7 +130,7 @@ export async function startEmbeddedBroker(
   const nodes: LiveNodes = new LiveNodes(world, () => [
     { context, use, history, resetServices, whileRunning: work => work },
   ])
-  const config = brokerConfigOf(options, issued, world.services)
+  const config = brokerConfigOf(options, issued, world.services, world.secrets)
   const declared = await loadDeclared(options, inputs, config, 1)
   const topics = withDeclaredTopics(given, declared)
   const served = await startServedBroker({

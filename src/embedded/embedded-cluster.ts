@@ -126,7 +126,11 @@ export async function startEmbeddedCluster(
 ): Promise<EmbeddedCluster> {
   const nodeIds = nodeIdsOf(options)
   const nodes = nodeIds.length
-  const config = nodeConfigOf(options, { nodeId: 1, nodeIds, ports: firstPortsOf(options, 1), issued })
+  const config = nodeConfigOf(
+    options,
+    { nodeId: 1, nodeIds, ports: firstPortsOf(options, 1), issued },
+    world.secrets,
+  )
   const declared = await loadDeclared(options, inputs, config, nodes)
   const { dataDir, extraConfig } = options
   const clusterId = dataDir === undefined ? undefined : await findFolderClusterId(world.disk, dataDir, nodes)
@@ -196,7 +200,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
       peers: this.#peers,
     }
     for (const id of nodeIds) {
-      const configOf = (ports: NodePorts) => nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued })
+      const configOf = (ports: NodePorts) =>
+        nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued }, world.secrets)
       const ports = firstPortsOf(options, id)
       const own = { ...shared, id, ports, logger: nodeLogger(logger, id), configOf }
       members.set(id, new EmbeddedNode(own, this.nodes, wanted => this.reset(wanted)))

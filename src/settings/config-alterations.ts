@@ -15,6 +15,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import { validateTopicName } from '../storage/log/segment-names.ts'
 import { parseClientMetricsSettings } from './client-metrics-settings.ts'
+import { hasPlaceholder, isOfProviders } from './config-providers.ts'
 import {
   type EffectiveSettings,
   findDynamicSetting,
@@ -24,8 +25,9 @@ import {
 import { findGroupSetting, parseGroupSettings } from './group-settings.ts'
 import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
+import { validateBrokerRestriction } from './security/unenforced-settings.ts'
 import { invalidValueText, type Setting, splitCommaList } from './setting.ts'
-import { isOwnName, unknownOwnText } from './setting-typos.ts'
+import { validateUnknownName } from './setting-typos.ts'
 import { requireTierRules, validateTierDefaults } from './tiering/topic-rules.ts'
 import { findTopicSetting, parseTopicSettings, requireCompaction } from './topic-settings.ts'
 
@@ -175,13 +177,13 @@ export class ConfigAlterations {
     const isOther = this.#options.cluster.metadata.findBroker(Number(name)) !== undefined
     if (name !== '' && !isOther) this.#requireThisNode(name)
     const { settings, cluster } = this.#options
-    const { table } = settings.config
-    // An unknown name that an earlier build has stored must not block other changes.
-    const present = cluster.metadata.configsOf(ConfigResourceCode.BROKER, name)
-    for (const [setting, text] of wanted)
-      if (present.get(setting) !== text && isOwnName(setting) && !findMeantSetting(setting, table))
-        refuse(`${setting} ${unknownOwnText(setting, table)}`)
     requireDynamic(settings, wanted, name !== '')
+    // A setting that an earlier build has stored must not block other changes.
+    const present = cluster.metadata.configsOf(ConfigResourceCode.BROKER, name)
+    for (const [setting, text] of wanted) {
+      const problem = present.get(setting) !== text && validateEffect(settings, setting, text)
+      if (problem) refuse(`${setting} ${problem}`)
+    }
     return wanted
   }
 
@@ -314,6 +316,7 @@ const BOUND_AT_START = ['listeners', 'listener.security.protocol.map']
 
 /** Settings that the broker reads only when it starts, for each listener with logins. */
 const READ_AT_START = ['sasl.enabled.mechanisms', 'sasl.jaas.config']
+const ONLY_AT_START = 'is read only at startup: change it in the startup configuration and restart the broker'
 
 /**
  * Checks all new settings of one broker, or of all brokers together, by Kafka's rules (KIP-226). Unknown
@@ -344,6 +347,18 @@ export function requireDynamic(settings: EffectiveSettings, wanted: Settings, is
   for (const problem of validateTierDefaults(changed)) refuse(problem)
 }
 
+/** Returns why a broker setting from a client would not protect what it seems to, or undefined. */
+function validateEffect(settings: EffectiveSettings, name: string, text: string): string | undefined {
+  const entry = findMeantSetting(name, settings.config.table)
+  // Kafka's rules let such a setting pass if it has the prefix of a listener.
+  const isFixed = isOfProviders(name) || (entry && !entry.ignored && !entry.setting.dynamic)
+  if (isFixed) return text.trim() === settings.config.text(name) ? undefined : ONLY_AT_START
+  if (entry?.setting.type === 'PASSWORD' && hasPlaceholder(text))
+    return 'has a placeholder, but only those in the startup configuration are resolved'
+  const unenforced = validateBrokerRestriction(name, text, other => settings.text(other))
+  return unenforced ?? (entry ? undefined : validateUnknownName(name, settings.config.table))
+}
+
 /** These settings run a program and protect keys, so they are also refused with the prefix of a listener. */
 function isOfCertificates(name: string): boolean {
   return /^loggerhead\.(?:acme|certificate)/.test(findMeantSetting(name)?.name ?? '')
@@ -366,8 +381,7 @@ function requireApplicable(settings: EffectiveSettings, wanted: Settings): void 
   }
   for (const [name, text] of wanted) {
     const isRead = READ_AT_START.includes(findMeantSetting(name)?.name ?? '')
-    if (isRead && text.trim() !== settings.config.text(name))
-      refuse(`${name} is read only at startup: change it in the startup configuration and restart the broker`)
+    if (isRead && text.trim() !== settings.config.text(name)) refuse(`${name} ${ONLY_AT_START}`)
   }
   for (const name of THREADS) {
     const text = wanted.get(name)

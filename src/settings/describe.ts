@@ -6,6 +6,7 @@ import { settingsTable, synonymsOf } from './broker-settings.ts'
 import { clientMetricsSettings } from './client-metrics-settings.ts'
 import { type EffectiveSettings, findDynamicSetting, isDynamic } from './effective-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
+import type { Config } from './load.ts'
 import { type Setting, typeCodes } from './setting.ts'
 import {
   findTopicSetting,
@@ -153,7 +154,7 @@ function describeBrokerSetting(settings: EffectiveSettings, name: string): Descr
   const { table } = settings.config
   const setting = findSetting(name, table)
   const synonyms = brokerSynonyms(settings, name)
-  const isSensitive = isHidden(name, table)
+  const isSensitive = isHidden(name, settings.config)
   return {
     name,
     value: isSensitive ? null : effectiveValue(settings, name),
@@ -186,7 +187,7 @@ function brokerSynonyms(settings: EffectiveSettings, name: string): ConfigSynony
   const synonym = (one: string, value: string | null | undefined, source: number): ConfigSynonym[] =>
     value === undefined || value === null
       ? []
-      : [{ name: one, value: isHidden(one, table) ? null : value, source }]
+      : [{ name: one, value: isHidden(one, config) ? null : value, source }]
   const all = [
     ...names.flatMap(one => synonym(one, own.get(one), ConfigSource.DYNAMIC_BROKER)),
     ...names.flatMap(one => synonym(one, shared.get(one), ConfigSource.DYNAMIC_DEFAULT_BROKER)),
@@ -203,10 +204,12 @@ function defaultOf(name: string, setting: Setting): ConfigSynonym[] {
 
 /**
  * Returns whether the value of a setting must be hidden. This is the case for passwords, and for unknown
- * settings, because they might be passwords.
+ * settings, because they might be passwords. So might a text from `config.providers`, such as a token in a
+ * command. Numbers and lists stay visible, because tools need the limits and the addresses.
  */
-function isHidden(name: string, table: SettingsTable): boolean {
+function isHidden(name: string, { table, given }: Config): boolean {
   const setting = findSetting(name, table)
+  if (setting?.type === 'STRING') return given.get(name)?.withPlaceholders !== undefined
   return setting === undefined || setting.type === 'PASSWORD'
 }
 

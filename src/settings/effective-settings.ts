@@ -140,6 +140,7 @@ function findEntry(name: string): SettingsTableEntry | undefined {
  * otherwise fill the memory.
  */
 const WARNINGS_MAX = 1_000
+const OF_LISTENERS = /^ssl\.|^max\.connections$|^max\.connection\.creation\.rate$/
 
 /**
  * Logs a warning if a setting without effect is changed while the broker runs, but only once for each
@@ -156,8 +157,8 @@ export class IgnoredSettings {
   warnOfBroker(overrides: ReadonlyMap<string, string>): void {
     for (const name of overrides.keys()) {
       const entry = findEntry(name) ?? findMeantSetting(name)
-      // Of the settings with the prefix of a listener, only those for TLS are followed.
-      const isFollowed = entry?.name === name || (entry?.setting.dynamic && entry.name.startsWith('ssl.'))
+      // Of the settings with the prefix of a listener, only those for TLS and connections are followed.
+      const isFollowed = entry?.name === name || (entry?.setting.dynamic && OF_LISTENERS.test(entry.name))
       if (!entry) this.#warn(name, 'an unknown setting was stored but has no effect')
       else if (entry.ignored || !isFollowed) this.#warn(name, 'a setting that has no effect was set')
     }

@@ -1,6 +1,7 @@
 /**
  * Defines the settings of Kafka that have no effect. The broker accepts, checks and reports them. If such a
- * setting is set, the broker logs this once.
+ * setting is set, the broker logs this once. `security/unenforced-settings` refuses the values that would
+ * restrict something.
  */
 import { boolean, double, int, javaClass, list, long, password, short, string } from './setting.ts'
 

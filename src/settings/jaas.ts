@@ -47,7 +47,7 @@ const CONTROLS: Readonly<Record<string, string>> = {
   v: '\v',
 }
 
-/** Returns the login modules in a value of `sasl.jaas.config`. Throws a `JaasError` if it has another form. */
+/** Returns the login modules in a value of `sasl.jaas.config`. Throws `JaasError` for a mistake. */
 export function parseJaasConfig(text: string): LoginModule[] {
   // The last semicolon may be missing, but not inside a comment: `user_a=pass//word;` must not mean `pass`.
   const reader = new JaasReader(`${text};`)

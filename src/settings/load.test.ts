@@ -290,7 +290,7 @@ test('broker.id is the node’s id when node.id is not set', () => {
 
 test('keeps unknown settings, and logs which settings are ignored', () => {
   const config = loadConfig({
-    files: file('plugin.server=host:1\nnum.io.threads=16\nnum.network.threads=3\nsecurity.providers=x'),
+    files: file('plugin.server=host:1\nnum.io.threads=16\nnum.network.threads=3\nearly.start.listeners=x'),
     env: { KAFKA_FOO: 'secret' },
   })
   expect(config.text('plugin.server')).toBe('host:1')
@@ -301,7 +301,7 @@ test('keeps unknown settings, and logs which settings are ignored', () => {
     },
     {
       level: 'warn',
-      text: 'settings that have no effect in this version: security.providers (server.properties:4)',
+      text: 'settings that have no effect in this version: early.start.listeners (server.properties:4)',
     },
     { level: 'info', text: 'settings that do not apply to Loggerhead: num.io.threads (server.properties:2)' },
   ])

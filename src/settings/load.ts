@@ -9,6 +9,7 @@
  */
 
 import { didYouMean } from '../base/did-you-mean.ts'
+import type { SecretSources } from '../base/secret-sources.ts'
 import { findUnit, toPlainNumber, UnitError } from '../protocol/setting-units.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
@@ -19,6 +20,7 @@ import {
   settingsTable,
 } from './broker-settings.ts'
 import { clusterWarnings, originNoteOf } from './cluster-warnings.ts'
+import { isOfProviders, placeholderKeysIn, resolvePlaceholders } from './config-providers.ts'
 import {
   containerSettings,
   type EnvironmentSetting,
@@ -50,6 +52,7 @@ import {
 } from './quorum.ts'
 import { certificateProblems } from './security/certificate-sources.ts'
 import { linkProblems } from './security/link-protection.ts'
+import { validateBrokerRestriction } from './security/unenforced-settings.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { userListProblems } from './security/user-list.ts'
 import { switchedAddresses } from './service-switches.ts'
@@ -76,6 +79,8 @@ export interface ConfigSources {
   flags?: readonly SettingFlag[]
   /** The settings from a program that embeds the broker. */
   overrides?: Readonly<Record<string, string | number | boolean>>
+  /** What the placeholders of `config.providers` can read. By default, that is nothing. */
+  secrets?: SecretSources | undefined
 }
 
 /** A setting from the command line. */
@@ -113,6 +118,12 @@ export class ConfigError extends Error {
   }
 }
 
+const NO_SECRETS: SecretSources = { env: {}, readText: noFile, realPath: noFile }
+
+function noFile(): never {
+  throw Object.assign(new Error('there are no files'), { code: 'ENOENT' })
+}
+
 const DEVELOPMENT = 'development mode'
 const SYNCS = 'log.flush.interval.messages'
 /** The defaults that development mode changes. */
@@ -140,13 +151,16 @@ export function loadConfig(sources: ConfigSources = {}): Config {
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
   const all: readonly WrittenSetting[] = withObjectStoreSynonyms(rawSettings(sources, problems), problems)
-  for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
+  for (const { isOneItem, isDefault = false, problem, ...written } of all) {
+    const { name, raw, origin, withPlaceholders } = written
     if (sources.only?.includes(name) === false) continue
     const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
-    const parsed = entry && !isOneItem ? parseWithUnit(entry, raw) : unparsed
-    if (typeof parsed !== 'string') given.set(name, { name, raw, origin, isDefault, ...parsed })
-    else problems.push(`${name}=${isSecretSetting(name, table) ? '[hidden]' : raw} (${origin}): ${parsed}`)
+    // An unknown setting has no effect, and a plugin may have its own kind of placeholders.
+    const parsed = entry ? (problem ?? (isOneItem ? unparsed : parseWithUnit(entry, written))) : unparsed
+    const shown = isSecretSetting(name, table) ? '[hidden]' : (withPlaceholders ?? raw)
+    if (typeof parsed !== 'string') given.set(name, { ...written, isDefault, ...parsed })
+    else problems.push(`${name}=${shown} (${origin}): ${parsed}`)
   }
   // A command that only looks for the folder of a broker opens no port, so a typo must not stop it.
   if (!sources.only) problems.push(...findTypos(all, table), ...findVariableTypos(env, table))
@@ -199,6 +213,7 @@ export class Config implements StartupSettings {
     const { listeners, quorum, notices } = this.#listen(problems)
     problems.push(
       ...loginProblems(listeners, this),
+      ...unenforcedProblems(this),
       ...objectStoreProblems(this),
       ...validateS3Key(this.given),
       ...userListProblems(this.given.get('loggerhead.users')),
@@ -398,7 +413,11 @@ export function rawSettings(sources: ConfigSources, problems: string[] = []): Wr
   // The file that turns this mode on has the image's defaults.
   const mounted = byFile.filter(settings => !isOn('loggerhead.container', settings)).flat()
   const ofContainer = () => containerSettings(env, new Set(mounted.map(({ name }) => name)))
-  const all = isContainer ? [...imageSettings(table), ...withEnvironment(ofContainer())] : plain
+  const written = isContainer ? [...imageSettings(table), ...withEnvironment(ofContainer())] : plain
+  // A variable with our prefix may hold a password only for a placeholder, and is no typo then.
+  const keys = new Set(written.flatMap(({ raw }) => placeholderKeysIn(raw)))
+  const meant = written.filter(({ name, origin }) => !keys.has(origin) || findMeantSetting(name, table))
+  const all = resolvePlaceholders(meant, sources.secrets ?? NO_SECRETS)
   const withMode = isOn('loggerhead.dev', all) ? [...devSettingsOf(table, isContainer), ...all] : all
   return [...withMode, ...switchedAddresses(withMode, table, isContainer)]
 }
@@ -437,14 +456,18 @@ function fileSettings({ path, text }: ConfigFile, problems: string[]): WrittenSe
 }
 
 /** Parses a value that may have a unit. If the value is not allowed, returns the reason. */
-function parseWithUnit({ name, setting }: SettingsTableEntry, raw: string): ParsedSetting<unknown> | string {
+function parseWithUnit(
+  { name, setting }: SettingsTableEntry,
+  { raw, withPlaceholders }: WrittenSetting,
+): ParsedSetting<unknown> | string {
+  const isShown = withPlaceholders === undefined
   try {
     const plain = toPlainNumber(name, raw)
-    const converted = plain === raw ? '' : `is ${plain} ${findUnit(name)}, but `
+    const converted = plain === raw || !isShown ? '' : `is ${plain} ${findUnit(name)}, but `
     return setting.parse(plain) ?? `${converted}must be ${setting.allowed}`
   } catch (error) {
     if (!(error instanceof UnitError)) throw error
-    return error.problem
+    return isShown ? error.problem : `must be ${setting.allowed}`
   }
 }
 
@@ -463,6 +486,13 @@ function defaultValue(setting: Setting): unknown {
   if (!defaultValues.has(setting))
     defaultValues.set(setting, setting.default === null ? null : setting.parse(setting.default)!.value)
   return defaultValues.get(setting)
+}
+
+function unenforcedProblems(config: Config): string[] {
+  return [...config.given.values()].flatMap(({ name, text, origin }) => {
+    const problem = validateBrokerRestriction(name, text, other => config.text(other))
+    return problem ? `${name} (${origin}) ${problem}` : []
+  })
 }
 
 /** Returns the problems with settings that are allowed individually, but not together. */
@@ -512,7 +542,9 @@ export function findUnknownLogDirs({ logDirs }: Config, cordoned: readonly strin
  * mentioned.
  */
 function ignoredNotices({ given, table }: Config): StartupNotice[] {
-  const changed = [...given.values()].filter(({ name, text }) => text !== table.get(name)?.setting.default)
+  const changed = [...given.values()].filter(
+    ({ name, text }) => text !== table.get(name)?.setting.default && !isOfProviders(name),
+  )
   const notice = (
     level: StartupNotice['level'],
     what: string,

@@ -27,6 +27,7 @@ import {
   type SettingFlag,
 } from './load.ts'
 import { allListenersOf } from './quorum.ts'
+import { validateJavaRestriction } from './security/unenforced-settings.ts'
 
 const SECRETS = '/etc/kafka/secrets'
 /** The variables of Apache and Confluent whose value is the name of a store in `SECRETS`. */
@@ -66,6 +67,7 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
   const listeners = allListenersOf(config)
   const secrets = new SecretFiles(config, sources.env ?? {}, disk)
   if (listeners.some(hasTls)) {
+    requireEnforceable(sources.env.KAFKA_OPTS ?? '')
     await secrets.addApacheTls()
     await secrets.addBitnamiTls()
   }
@@ -245,6 +247,15 @@ async function readSecret(disk: Disk, path: string, origin: string): Promise<str
     const remedy = hasCode(error, 'ENOENT') ? ': put the file there' : ''
     throw new ConfigError([`${path} (${origin}) ${unreadableText(error)}${remedy}`])
   }
+}
+
+/** Throws if an option of Java restricts TLS. */
+function requireEnforceable(options: string): void {
+  const problems = [...systemPropertiesOf(options)].flatMap(([name, text]) => {
+    const problem = validateJavaRestriction(name, text)
+    return problem ? `-D${name} (KAFKA_OPTS) ${problem}` : []
+  })
+  if (problems.length > 0) throw new ConfigError(problems)
 }
 
 /** Returns the options `-Dname=value` of Java. */

@@ -136,8 +136,15 @@ function findSplitName(
   return isAsStrict || text.trim() === '' ? undefined : intended
 }
 
+/** Returns why a client cannot set an unknown name, or undefined if the name may be a plugin's. */
+export function validateUnknownName(name: string, table: SettingsTable): string | undefined {
+  if (isOwnName(name)) return unknownOwnText(name, table)
+  const meant = findMeantSecuritySetting(name, table)
+  return meant && `is not a setting${suggestionOf(name, [meant], '')}`
+}
+
 /** Returns whether a name has our prefix, also misspelled, or after the prefix of a listener. */
-export function isOwnName(name: string): boolean {
+function isOwnName(name: string): boolean {
   return ownWordsOf(name) !== undefined
 }
 
@@ -150,7 +157,7 @@ function ownWordsOf(name: string): string[] | undefined {
 }
 
 /** Says what to do about an unknown name with our prefix. The name and this text form a sentence. */
-export function unknownOwnText(name: string, table: SettingsTable, origin = ''): string {
+function unknownOwnText(name: string, table: SettingsTable, origin = ''): string {
   const similar = findSimilarOwn(name, table).map(one => withListenerOf(name, one))
   return `is not a setting${suggestionOf(name, similar, origin) || ': loggerhead config --all lists them'}`
 }

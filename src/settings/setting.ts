@@ -39,6 +39,10 @@ export interface WrittenSetting {
   /** Whether it is a default that differs from the usual one. */
   isDefault?: boolean
   isOneItem?: boolean
+  /** The text that the user wrote, if `raw` has values from `config.providers`. Those may be secrets. */
+  withPlaceholders?: string
+  /** Why the placeholders in `raw`, or the providers that it declares, cannot be used. */
+  problem?: string
 }
 
 export interface Setting<T = unknown> {

@@ -159,7 +159,7 @@ test('fixed limits have the values of the source', () => {
       'SMALL_MESSAGE_BYTES = 16 << 10',
     ],
     'pending writes, counting 2 KiB per operation': ['src/kv/node/kv-limits.ts', 'requestMemory: 64 << 20'],
-    'calls and streams per connection': ['src/services/etcd/etcd.ts', 'CONNECTION_CALLS_MAX = 5_000'],
+    'calls and streams per connection': ['src/services/etcd/settings.ts', 'CONNECTION_CALLS_MAX = 5_000'],
     "time until a gRPC client's first call": ['src/base/grpc/grpc-server.ts', 'FIRST_CALL_MS = 60_000'],
     'concurrent `RangeStream` responses above 128 KiB': [
       'src/services/etcd/grpc/kv-service.ts',

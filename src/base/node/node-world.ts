@@ -7,6 +7,7 @@ import { NodeDisk } from './node-disk.ts'
 import { NodeHostProcess } from './node-host-process.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
+import { processSecrets } from './process-secrets.ts'
 import { readAsset, readDocument } from './read-document.ts'
 import { openBucket } from './s3/open-bucket.ts'
 import { NodeThread } from './threads/node-thread.ts'
@@ -23,6 +24,7 @@ export function nodeWorld({ ownsProcess = false } = {}): World {
     readAsset,
     findInstallationChange: findPinnedBuild()?.findChange,
     host: new NodeHostProcess(),
+    secrets: processSecrets,
     openThread: () => new NodeThread(),
     openBucket,
     openDns: async (options, clock) => new (await import('./node-dns.ts')).NodeDns(options, clock),

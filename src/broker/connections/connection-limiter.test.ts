@@ -19,11 +19,12 @@ const limiterWith = (gibibytes: number) =>
     tlsMemoryBytes: () => gibibytes * 2 ** 30,
   })
 
-function fillListeners(limiter: ConnectionLimiter): number {
+function fillListeners(limiter: ConnectionLimiter, listener = 'PLAINTEXT'): number {
   let count = 0
   while (
     limiter.admitClient(
       connection,
+      listener,
       () => false,
       () => {},
     )
@@ -38,6 +39,26 @@ function fillPort(limiter: ConnectionLimiter, port: string): number {
   while (admit(connection)) count++
   return count
 }
+
+test('a listener has its own limit, within that for all listeners', () => {
+  const limiter = limiterWith(8)
+  limiter.follow(loadConfig({ overrides: { 'max.connections': 5, 'listener.name.out.max.connections': 2 } }))
+  expect([fillListeners(limiter, 'OUT'), fillListeners(limiter, 'IN')]).toEqual([2, 3])
+})
+
+test('clients wait for the rate of their own listener', () => {
+  const limiter = limiterWith(8)
+  limiter.follow(loadConfig({ overrides: { 'listener.name.out.max.connection.creation.rate': 1 } }))
+  const admit = (listener: string) =>
+    limiter.admitClient(
+      new FakeConnection('10.0.0.1'),
+      listener,
+      () => false,
+      () => {},
+    )
+  const admitted = expect.any(Function)
+  expect(['OUT', 'OUT', 'IN'].map(admit)).toEqual([admitted, { wait: expect.any(Function) }, admitted])
+})
 
 describe('with TLS', () => {
   test('the default number of connections depends on the memory', () => {

@@ -5,6 +5,8 @@
  * listeners together, and to the port of each service separately. File descriptors belong to the whole
  * process, so services get only a share of them; see `descriptors`. The same holds for TLS memory.
  *
+ * A listener can have its own `max.connections` and `max.connection.creation.rate`, which apply in addition.
+ *
  * A connection above a limit for each address or for new connections waits, because many clients may share an
  * address. It counts towards no limit meanwhile. These limits do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
@@ -24,6 +26,7 @@ import type {
 } from '../../base/network.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { BrokerLimit, LimitHits } from '../../settings/limit-hits.ts'
+import { namesFor } from '../../settings/listener-settings.ts'
 import { ConnectionRate } from './connection-rate.ts'
 import { type DescriptorBudget, serviceRoomOf } from './descriptor-budget.ts'
 
@@ -47,6 +50,8 @@ const TLS_MEMORY_SHARE = 0.5
 const BROKER_BYTES = 256 << 20
 const TLS_CONNECTIONS_MIN = 300
 
+const RATE = 'max.connection.creation.rate'
+
 type NewConnection = Pick<Connection, 'remote' | 'descriptor'>
 
 /** The open connections to which one set of limits applies. */
@@ -62,6 +67,7 @@ class ConnectionCounts {
   add(host: string, change: 1 | -1): void {
     this.total += change
     adjustCount(this.byAddress, host, change)
+    if (change > 0 && !isLoopbackIp(host)) this.rate.count(host)
   }
 }
 
@@ -70,6 +76,7 @@ export class ConnectionLimiter {
   #settings: SettingsReader
   readonly #kafka: ConnectionCounts
   readonly #byPort = new Map<string, ConnectionCounts>()
+  readonly #byListener = new Map<string, ConnectionCounts>()
   readonly #waiting: ConnectionQueue
   /** The connections that services have opened to other servers, or are opening. */
   #outbound = 0
@@ -111,7 +118,7 @@ export class ConnectionLimiter {
     const counts = new ConnectionCounts(this.#options.clock)
     this.#byPort.set(port, counts)
     return connection =>
-      this.#admit(connection, port, counts, () =>
+      this.#admit(connection, port, [counts], () =>
         this.#hasDescriptorFor(counts.total)
           ? this.#findLimit(connection, counts, streams)
           : 'loggerhead.open.files.reserve',
@@ -121,23 +128,37 @@ export class ConnectionLimiter {
   /** Admits a client to Kafka's listeners. `onRefused` is called at once, or after the client has waited. */
   admitClient(
     connection: NewConnection,
+    listener: string,
     mustWaitForLogins: () => boolean,
     onRefused: () => void,
   ): Admission | DelayedAdmission {
-    const findLimit = () => this.#findLimit(connection, this.#kafka, 0, mustWaitForLogins)
-    return this.#admit(connection, '', this.#kafka, findLimit, onRefused)
+    const own = this.#byListener.getOrInsertComputed(
+      listener,
+      () => new ConnectionCounts(this.#options.clock),
+    )
+    const ownLimit = (name: BrokerLimit) =>
+      Number(this.#settings.text(namesFor(listener, name)[0]!) ?? Infinity)
+    const { host } = connection.remote
+    const findLimit = (): BrokerLimit | undefined => {
+      if (own.total >= ownLimit('max.connections')) return 'max.connections'
+      const limit = this.#findLimit(connection, this.#kafka, 0, mustWaitForLogins)
+      return limit ?? (isLoopbackIp(host) || own.rate.hasRoom(host, ownLimit(RATE)) ? undefined : RATE)
+    }
+    return this.#admit(connection, '', [this.#kafka, own], findLimit, onRefused)
   }
 
   #admit(
     { remote: { host } }: NewConnection,
     port: string,
-    counts: ConnectionCounts,
+    counted: readonly ConnectionCounts[],
     findLimit: () => BrokerLimit | undefined,
     onRefused?: () => void,
   ): Admission | DelayedAdmission {
     const enter = () => {
-      counts.add(host, 1)
-      return () => counts.add(host, -1)
+      for (const counts of counted) counts.add(host, 1)
+      return () => {
+        for (const counts of counted) counts.add(host, -1)
+      }
     }
     const limit = findLimit()
     if (!limit) return enter()
@@ -164,7 +185,7 @@ export class ConnectionLimiter {
   #mayWait(host: string, limit: BrokerLimit): boolean {
     if (limit === 'max.connections.per.ip')
       return !this.#addressLimits().has(host) && this.#settings.value(limit) > 0
-    if (limit === 'max.connection.creation.rate') return this.#settings.value(limit) > 0
+    if (limit === RATE) return this.#settings.value(limit) > 0
     return limit === 'loggerhead.logins.per.ip.max'
   }
 
@@ -254,8 +275,7 @@ export class ConnectionLimiter {
     if (own === undefined && count >= settings.value('max.connections.per.ip'))
       return 'max.connections.per.ip'
     if (mustWaitForLogins?.()) return 'loggerhead.logins.per.ip.max'
-    const isWithinRate = counts.rate.accepts(host, settings.value('max.connection.creation.rate'))
-    return isWithinRate ? undefined : 'max.connection.creation.rate'
+    return counts.rate.hasRoom(host, settings.value(RATE)) ? undefined : RATE
   }
 
   /** Notes that a connection is closed because it exceeds a limit. */

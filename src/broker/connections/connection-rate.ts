@@ -5,6 +5,7 @@
  * and again would keep out all others.
  */
 import type { Clock } from '../../base/clock.ts'
+import { adjustCount } from '../../base/collections/maps.ts'
 import { networkOf } from '../../base/ip-address.ts'
 
 export class ConnectionRate {
@@ -18,19 +19,23 @@ export class ConnectionRate {
     this.#clock = clock
   }
 
-  /** Returns whether another connection from an address can be accepted, and counts it if so. */
-  accepts(host: string, limit: number): boolean {
-    const second = Math.floor(this.#clock.mono() / 1_000)
-    if (second !== this.#second) {
-      this.#second = second
-      this.#total = 0
-      this.#accepted.clear()
-    }
-    const network = networkOf(host)
-    const own = this.#accepted.get(network) ?? 0
-    if (own + this.#total >= limit) return false
-    this.#accepted.set(network, own + 1)
+  /** Returns whether another connection from an address can be accepted. */
+  hasRoom(host: string, limit: number): boolean {
+    this.#advance()
+    return (this.#accepted.get(networkOf(host)) ?? 0) + this.#total < limit
+  }
+
+  count(host: string): void {
+    this.#advance()
+    adjustCount(this.#accepted, networkOf(host), 1)
     this.#total++
-    return true
+  }
+
+  #advance(): void {
+    const second = Math.floor(this.#clock.mono() / 1_000)
+    if (second === this.#second) return
+    this.#second = second
+    this.#total = 0
+    this.#accepted.clear()
   }
 }

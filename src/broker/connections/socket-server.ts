@@ -218,7 +218,7 @@ export class SocketServer {
     const onRefused = () => void this.counters.refused++
     const admission = this.#isClosing
       ? onRefused()
-      : limiter.admitClient(connection, mustWaitForLogins, onRefused)
+      : limiter.admitClient(connection, listener.name, mustWaitForLogins, onRefused)
     return serveWhenAdmitted(connection, admission, this.#waiting, leave =>
       this.#begin(connection, listener, leave),
     )

@@ -8,7 +8,7 @@ import { registerGet, registerSet } from './config/resources.ts'
 
 interface SettingRow {
   name: string
-  /** Null if the setting has no value, or a secret one. */
+  /** Null if the setting has no value, or a secret one. Placeholders are not resolved. */
   value: string | null
   source: string
   sensitive: boolean
@@ -43,7 +43,7 @@ function rowsOf(config: Config, all: boolean): SettingRow[] {
     : [...given.values()].flatMap(({ name, text }) => (text === table.get(name)?.setting.default ? [] : name))
   return [...new Set(names)].sort().map(name => {
     const sensitive = isSecretSetting(name, table) && given.has(name)
-    const value = sensitive ? null : config.text(name)
+    const value = sensitive ? null : (given.get(name)?.withPlaceholders ?? config.text(name))
     return { name, value, source: config.origin(name) ?? 'default', sensitive }
   })
 }

@@ -111,6 +111,11 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
     throw new UsageError(`the profile ${taken} already exists: use --replace to overwrite it`)
   // The variables of this shell may belong to another cluster, so only the options count.
   const settings = await ClientSettings.load(options, {})
+  if (settings.placeholderOrigin)
+    throw new UsageError(
+      `${settings.placeholderOrigin} has a placeholder, whose value the profile would store: to keep the ` +
+        `placeholder, write the settings to ${file} yourself`,
+    )
   const brokers = settings.get('bootstrap.servers')
   if (!brokers) throw new UsageError('a profile requires a cluster address: specify it with --brokers')
   addressesIn(brokers)

@@ -32,6 +32,14 @@ test('without options, connections are plain', async () => {
   expect(await read({}, { LOGGERHEAD_PASSWORD: 'for another cluster' })).toMatchObject({ login: undefined })
 })
 
+test("ciphers may have Java's names, and allow only their own version of TLS", async () => {
+  const { tls } = await read({ property: ['ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384'] })
+  expect(tls?.context()).toMatchObject({
+    ciphers: 'ECDHE-RSA-AES256-GCM-SHA384',
+    versions: { oldest: 'TLSv1.2', newest: 'TLSv1.2' },
+  })
+})
+
 test('a login in sasl.jaas.config may have comments and single quotes', async () => {
   const jaas = `${scram} required username='ann' password='milk' /* password="old" */;`
   const { login } = await read({ property: [`sasl.jaas.config=${jaas}`] })
@@ -171,6 +179,8 @@ test.each([
   [['-X', 'sasl.jaas.config=secret'], 'sasl.jaas.config (-X): must have the form MODULE required'],
   [['-X', 'secret'], '-X: must be name=value'],
   [['-X', 'ssl.enabled.protocols=SSLv3'], 'must contain TLSv1.2 or TLSv1.3'],
+  [['-X', 'ssl.crl.location=/crl.pem'], 'ssl.crl.location (-X) cannot be enforced'],
+  [['-X', 'ssl.engine.factory.class=a.Engines'], 'ssl.engine.factory.class (-X) cannot be enforced'],
   [['--command-config', '/none'], '--command-config: /none cannot be read (ENOENT)'],
   [['--tls-ca', '/none'], '--tls-ca: /none cannot be read (ENOENT)'],
 ])('%j is refused with advice, and without a secret', async (args, text) => {

@@ -14,6 +14,8 @@
 
 import { unreadableText } from '../../base/file-permission.ts'
 import { readInputFile } from '../../base/node/input-file.ts'
+import { processSecrets } from '../../base/node/process-secrets.ts'
+import { resolvePlaceholders } from '../../settings/config-providers.ts'
 import { parseJaasConfig, validateJaasConfig } from '../../settings/jaas.ts'
 import { PropertiesError, parseProperties } from '../../settings/properties-file.ts'
 import { UsageError } from '../failure.ts'
@@ -100,6 +102,8 @@ export class ClientSettings {
 
   /** Whether a variable has named the cluster, and no option. */
   hasClusterFromVariable = false
+  /** The source of a setting that had a placeholder of `config.providers`, if there is any. */
+  placeholderOrigin: string | undefined
 
   private constructor(
     { tls, tlsCa, tlsFingerprint, tlsCert, user, secret }: ConnectFlags,
@@ -136,10 +140,12 @@ export class ClientSettings {
     const { brokers, property = [], user, tlsCa, tlsCert, tlsKey, secret = {} } = options
     if (tlsCa !== undefined && options.tlsFingerprint !== undefined)
       throw new UsageError('--tls-ca and --tls-fingerprint both specify the CA: remove one of them')
-    if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
-      settings.#add(
-        await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
-      )
+    const variable = env.LOGGERHEAD_COMMAND_CONFIG
+    const used = file ?? (variable ? { text: variable, origin: 'LOGGERHEAD_COMMAND_CONFIG' } : undefined)
+    // The providers of the file also serve `-X`, and the other way round.
+    const written = settings.#resolve([...(used ? await readSettings(used) : []), ...property.map(entryOf)])
+    const ofFile = written.filter(([, , origin]) => origin !== '-X')
+    if (!file) settings.#add(ofFile)
     settings.#add([
       ['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS'],
       [REGISTRY_URL, env.LOGGERHEAD_SCHEMA_REGISTRY_URL || undefined, 'LOGGERHEAD_SCHEMA_REGISTRY_URL'],
@@ -148,8 +154,8 @@ export class ClientSettings {
       [KV_ENDPOINTS, env.ETCDCTL_ENDPOINTS || undefined, 'ETCDCTL_ENDPOINTS'],
     ])
     const ofVariables = new Map(settings.#settings)
-    if (file) settings.#add(await readSettings(file))
-    settings.#add(property.map(entryOf))
+    if (file) settings.#add(ofFile)
+    settings.#add(written.filter(([, , origin]) => origin === '-X'))
     settings.#checkProtocol()
     settings.#add([
       ['bootstrap.servers', brokers, '--brokers'],
@@ -216,6 +222,15 @@ export class ClientSettings {
     throw new UsageError(
       `security.protocol=${text} (${origin}): must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL`,
     )
+  }
+
+  #resolve(entries: readonly Entry[]): Entry[] {
+    const written = entries.map(([name, raw = '', origin]) => ({ name, raw, origin }))
+    return resolvePlaceholders(written, processSecrets).map(({ name, raw, origin, ...outcome }) => {
+      if (outcome.problem) throw new UsageError(`${name} (${origin}): ${outcome.problem}`)
+      if (outcome.withPlaceholders) this.placeholderOrigin = origin
+      return [name, raw, origin]
+    })
   }
 
   /** Adds the settings of one source. */

@@ -7,6 +7,9 @@ import {
   readIdentity,
 } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
+import { validateClientRestriction } from '../../settings/security/unenforced-settings.ts'
+import { splitCommaList } from '../../settings/setting.ts'
+import { translateRestrictions } from '../../settings/tls-ciphers.ts'
 import { UsageError } from '../failure.ts'
 import { type ClientSetting, type ClientSettings, FINGERPRINT, readFileOf } from './client-settings.ts'
 import { type Prompt, unlocked } from './passwords.ts'
@@ -35,8 +38,7 @@ export async function tlsClientFrom(
   const context = {
     ...(await certificateFrom(settings, prompt)),
     authorities: await authoritiesFrom(settings, prompt),
-    versions: versionsFrom(settings.get('ssl.enabled.protocols')),
-    ciphers: settings.text('ssl.cipher.suites')?.replaceAll(/\s*,\s*/g, ':'),
+    ...restrictionsFrom(settings),
   }
   const client = {
     context: () => context,
@@ -120,11 +122,22 @@ function checksName(setting: ClientSetting | undefined): boolean {
   )
 }
 
-function versionsFrom(setting: ClientSetting | undefined) {
-  if (!setting) return { oldest: VERSIONS[0]!, newest: VERSIONS[1]! }
-  const names = setting.text.split(',').map(name => name.trim())
-  const known = VERSIONS.filter(name => names.includes(name))
-  if (known.length > 0) return { oldest: known[0]!, newest: known.at(-1)! }
-  const { text, origin } = setting
-  throw new UsageError(`ssl.enabled.protocols=${text} (${origin}): must contain ${VERSIONS.join(' or ')}`)
+/** Returns the allowed versions and ciphers. Throws if a setting demands what cannot be enforced. */
+function restrictionsFrom(settings: ClientSettings) {
+  for (const [name, { text, origin }] of settings.entries()) {
+    const problem = validateClientRestriction(name, text)
+    if (problem) throw new UsageError(`${name} (${origin}) ${problem}`)
+  }
+  const { text, origin } = settings.get('ssl.enabled.protocols') ?? {}
+  const versions = splitCommaList(text)
+  if (text !== undefined && !VERSIONS.some(name => versions.includes(name)))
+    throw new UsageError(`ssl.enabled.protocols=${text} (${origin}): must contain ${VERSIONS.join(' or ')}`)
+  const restrictions = translateRestrictions({
+    versions,
+    newest: settings.text('ssl.protocol')?.trim(),
+    // librdkafka separates the names with colons.
+    ciphers: splitCommaList(settings.text('ssl.cipher.suites')?.replaceAll(':', ',')),
+  })
+  if (typeof restrictions === 'string') throw new UsageError(restrictions)
+  return restrictions
 }

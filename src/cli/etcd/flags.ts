@@ -3,6 +3,7 @@
  *
  * A flag can also be given as a variable: `--data-dir` is `ETCD_DATA_DIR`. The command line takes precedence.
  */
+import { CONNECTION_CALLS_MAX } from '../../services/etcd/settings.ts'
 import type { SettingFlag } from '../../settings/load.ts'
 import { UsageError } from '../failure.ts'
 
@@ -121,6 +122,24 @@ const REFUSED_SWITCHES: readonly (readonly [names: readonly string[], remedy: st
   [['enable-distributed-tracing'], 'tracing is not supported: omit this flag'],
 ]
 
+/** The ignored flags that restrict something with some values. Those values are refused. */
+const RESTRICTIONS: Readonly<Record<string, readonly [isMet: (text: string) => boolean, remedy: string]>> = {
+  'bcrypt-cost': [
+    text => Number(text) <= 10,
+    'passwords are hashed for SCRAM, at a fixed cost: omit this flag',
+  ],
+  'enable-grpc-gateway': [text => text === 'true', 'the JSON gateway cannot be disabled: omit this flag'],
+  'max-concurrent-streams': [
+    text => Number(text) >= CONNECTION_CALLS_MAX,
+    `the limit is fixed at ${CONNECTION_CALLS_MAX}: omit this flag`,
+  ],
+}
+
+/** With these variables, Bitnami's image enables authentication before it starts etcd. */
+const ROOT_PASSWORDS = ['ETCD_ROOT_PASSWORD', 'ETCD_ROOT_PASSWORD_FILE']
+const NO_ROOT =
+  'this would not protect the store: unset it, and run `etcdctl user add root` and `etcdctl auth enable` once'
+
 /** A flag as the command declares it. */
 export interface EtcdFlag {
   readonly name: string
@@ -174,7 +193,11 @@ export function readFlags(
   for (const [name, { text, origin }] of found) {
     const remedy = text === 'false' ? undefined : remedies.get(name)
     if (remedy) throw new UsageError(`${origin}: ${remedy}`)
+    const [isMet, instead] = RESTRICTIONS[name] ?? []
+    if (isMet?.(text) === false) throw new UsageError(`${origin} ${text}: ${instead}`)
   }
+  const rootPassword = ROOT_PASSWORDS.find(variable => env[variable])
+  if (rootPassword) throw new UsageError(`${rootPassword}: ${NO_ROOT}`)
   const pairs = Object.entries(SUPPORTED_FLAGS).map(([name, [text]]) => [name, found.get(name)?.text ?? text])
   const texts: GivenFlags['texts'] = Object.fromEntries(pairs)
   const originOf = (name: SupportedFlag) => found.get(name)?.origin ?? `--${name}`

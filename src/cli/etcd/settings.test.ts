@@ -125,6 +125,9 @@ describe('a flag is refused with a remedy:', () => {
       '--auto-tls: automatic certificates are not supported: set --cert-file and --key-file',
     ],
     [{ 'peer-crl-file': 'x' }, '--peer-crl-file: revocation lists are not supported'],
+    [{ 'enable-grpc-gateway': 'false' }, '--enable-grpc-gateway false: the JSON gateway cannot be disabled'],
+    [{ 'max-concurrent-streams': '100' }, '--max-concurrent-streams 100: the limit is fixed at 5000'],
+    [{ 'bcrypt-cost': '14' }, '--bcrypt-cost 14: passwords are hashed for SCRAM'],
     [{ 'auth-token': 'other' }, '--auth-token other: must be simple or jwt'],
     [{ 'auth-token': 'jwt,ttl=5' }, '--auth-token has ttl=5: must be a duration'],
     [{ 'auth-token-ttl': '5m' }, '--auth-token-ttl 5m: must be a number of seconds'],
@@ -165,6 +168,15 @@ test('flags without effect are accepted, and listed for the log', () => {
     '--snapshot-count',
     '--pre-vote',
   ])
+})
+
+test("the password of root in Bitnami's variable is refused, because the store would stay open", () => {
+  expect(() => configOf({}, { ETCD_ROOT_PASSWORD: 'secret' })).toThrow(/^ETCD_ROOT_PASSWORD: .*auth enable/)
+})
+
+test("a restriction with etcd's default is only ignored", () => {
+  const given = { 'bcrypt-cost': '10', 'enable-grpc-gateway': 'true', 'max-concurrent-streams': '4294967295' }
+  expect(readFlags(new Map(Object.entries(given)), {}).ignored).toHaveLength(3)
 })
 
 test('a flag that only tunes a refused one has no effect, as in etcd', () => {

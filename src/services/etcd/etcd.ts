@@ -13,14 +13,12 @@ import { methodsOnceOpen } from './grpc/kv-opener.ts'
 import { KvHttpApi, type ServedKv } from './http/kv-http-api.ts'
 import { kvServingNodeOf, nodeIdentityOf } from './members.ts'
 import { registerEtcdMetrics } from './metrics.ts'
-import type { EtcdSettings } from './settings.ts'
+import { CONNECTION_CALLS_MAX, type EtcdSettings } from './settings.ts'
 
 type Host = ServiceHost<EtcdSettings>
 
 /** Room for the framing of a message beside its request, as in etcd. */
 const FRAMING_BYTES = 512 << 10
-/** Maximum number of calls and streams on one connection at the same time. */
-const CONNECTION_CALLS_MAX = 5_000
 /** In JSON, a message is longer than with gRPC by a third, because its bytes are base64, and by its names. */
 const JSON_RATIO = 1.5
 

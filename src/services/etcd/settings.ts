@@ -2,6 +2,9 @@
 import { boolean, byteBudget, int, list } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
+/** Maximum number of calls and streams on one connection at the same time. */
+export const CONNECTION_CALLS_MAX = 5_000
+
 export const settings = {
   'loggerhead.kv.advertised.listeners': endpoints('', {
     doc:

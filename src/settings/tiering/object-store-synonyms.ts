@@ -3,12 +3,7 @@
  * is. The plugins are Aiven's, with its back ends for S3 and folders, and Kafka's `LocalTieredStorage`. Only
  * their settings are understood, not their data.
  */
-
-interface RawSetting {
-  readonly name: string
-  readonly raw: string
-  readonly origin: string
-}
+import type { WrittenSetting } from '../setting.ts'
 
 const SYNONYMS = {
   'storage.s3.endpoint.url': 'loggerhead.remote.endpoint',
@@ -20,16 +15,16 @@ const SYNONYMS = {
 
 /** Replaces the settings of a plugin by ours. If both are given, ours take precedence. */
 export function withObjectStoreSynonyms(
-  all: readonly RawSetting[],
+  all: readonly WrittenSetting[],
   problems: string[],
-): readonly RawSetting[] {
+): readonly WrittenSetting[] {
   const find = (name: string) => all.findLast(one => one.name === name)
   const prefix = find('remote.log.storage.manager.impl.prefix')?.raw.trim() || 'rsm.config.'
   const taken = new Set<string>()
   const take = (key: string) => {
     const one = find(prefix + key)
     taken.add(prefix + key)
-    return one && { raw: one.raw.trim(), origin: `${one.name}, ${one.origin}` }
+    return one && { ...one, raw: one.raw.trim(), origin: `${one.name}, ${one.origin}` }
   }
   const ours = Object.entries(SYNONYMS).flatMap(([key, name]) => {
     const one = take(key)
@@ -41,11 +36,11 @@ export function withObjectStoreSynonyms(
   const place = backEnd?.endsWith('FileSystemStorage') ? root : (bucket ?? root ?? dir)
   if (place) {
     const url = `${place === bucket ? 's3' : 'file'}://${place.raw}${keyPrefix ? `/${keyPrefix}` : ''}`
-    ours.push({ name: 'loggerhead.remote.url', raw: url, origin: place.origin })
+    ours.push({ ...place, name: 'loggerhead.remote.url', raw: url })
   }
   // Without this error, records that the operator believes to be encrypted would leave in plain text.
   const encryption = take('encryption.enabled')
-  if (encryption?.raw.toLowerCase() === 'true')
+  if (encryption?.problem || encryption?.raw.toLowerCase() === 'true')
     problems.push(
       `${encryption.origin}: the broker does not encrypt objects; enable encryption on the bucket ` +
         'instead, and remove the setting',
