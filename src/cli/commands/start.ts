@@ -20,7 +20,7 @@ import { UsageError } from '../failure.ts'
 import { asRootOption, type RootOptions, startAsBrokerUser } from '../leave-root.ts'
 import { writeHealthFile } from '../lifecycle/health-file.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
-import { requireNoOverriddenData } from '../lifecycle/overridden-folders.ts'
+import { requireNoHiddenFolder } from '../lifecycle/overridden-folders.ts'
 import { loadStartupApply } from '../lifecycle/startup-declaration.ts'
 import { untilStopped } from '../lifecycle/until-stopped.ts'
 import { answerSupervisor } from '../local-cluster/worker-channel.ts'
@@ -162,7 +162,7 @@ async function start(options: StartOptions, terminal: Terminal): Promise<void> {
   const folder = config.logDirs[0]!
   if (!isSupervised) await startAsBrokerUser({ terminal, options }, config.logDirs)
   await requireNoCluster(world.disk, folder)
-  await requireNoOverriddenData(world.disk, config, await sourcesOf(given))
+  await requireNoHiddenFolder(world.disk, config, await sourcesOf(given))
   if (options.healthFile) await writeHealthFile(world.disk, options.healthFile, config)
   // The process that supervises the nodes logs this once for all of them, and holds their lines back itself.
   if (isSupervised) held.release()

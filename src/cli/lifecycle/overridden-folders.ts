@@ -9,12 +9,13 @@ import { UsageError } from '../failure.ts'
 const VARIABLE = 'KAFKA_LOG_DIRS'
 
 /** Throws if the variable names only new directories, and the files name one that holds a broker's data. */
-export async function requireNoOverriddenData(
+export async function requireNoHiddenFolder(
   disk: Disk,
   config: Config,
   { files = [] }: ConfigSources,
 ): Promise<void> {
-  if (config.origin('log.dirs') !== VARIABLE) return
+  // The image's own file names a directory, which another user id may be unable to read.
+  if (config.origin('log.dirs') !== VARIABLE || config.value('loggerhead.container')) return
   const ofFiles = loadConfig({ files, only: ['log.dirs', 'log.dir'] })
   const origin = ofFiles.origin('log.dirs') ?? ofFiles.origin('log.dir')
   if (origin === undefined || (await findUsed(disk, config.logDirs))) return
