@@ -352,14 +352,29 @@ test('without a snapshot the manifests describe the topic, and a topic in the wa
       await fixture.produce('orders', ['more', 'than', 'before'])
       expect((await restore(fixture)).problems).toEqual([expect.stringContaining('a different topic named')])
       await deleteTopics(fixture.cluster.client, ['orders'])
-      const { notes, lost } = await restore(fixture)
-      expect(notes).toEqual([expect.stringContaining('will now expire')])
+      const { lost } = await restore(fixture, { expired: 'delete' })
       expect(lost).toContainEqual(expect.stringContaining('no snapshot'))
       expect(fixture.replicas('orders', 2)).toHaveLength(1)
     },
     1,
     { 'loggerhead.remote.snapshot.interval.ms': 0 },
   ))
+
+test('records that retention would delete stop the restore, until the user chooses to keep them', () =>
+  play(async fixture => {
+    const { cluster } = fixture
+    await fixture.createTopic('orders', { 'retention.ms': 60_000 })
+    await fixture.createTopic('visits', { 'retention.ms': 600_000 })
+    for (const topic of ['orders', 'visits']) await upload(fixture, topic, 'a')
+    await loseAllDisks(fixture)
+    await cluster.pause(60_000)
+    await expect(restore(fixture)).rejects.toThrow('delete records of orders (retention.ms=60000): add')
+    expect(await cluster.client.refresh(null)).toEqual([])
+    const { notes } = await restore(fixture, { expired: 'keep' })
+    expect(notes).toEqual([expect.stringContaining('orders gets retention.ms=-1')])
+    await cluster.pause(900_000)
+    expect([await fixture.consume('orders'), await fixture.consume('visits')]).toEqual([['a'], []])
+  }))
 
 test('the buckets of the object store are reported as lost', () =>
   TierFixture.play(

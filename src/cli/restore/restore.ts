@@ -13,6 +13,7 @@
  * - A topic that exists without this setting is never changed, and neither is the source.
  * - A topic gets no record before its groups have their positions, so no early client can skip one.
  */
+import { type ExpiryChoice, keptLines, settleExpiry } from '../../backup/expired-records.ts'
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
@@ -36,6 +37,7 @@ import { changesToKeep, KEEP_ALL, valuesByName } from '../../tiering/format/rete
 import { InputError } from '../failure.ts'
 import { bytesText, partitionsText, timeText } from '../output/table.ts'
 import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'
+import { findExpiringAtRestore } from './expiring-uploads.ts'
 import {
   type PlannedTopic,
   planRestore,
@@ -60,6 +62,8 @@ export interface ClusterRestoreOptions extends RestorePlanOptions {
   readonly target: ObjectStore
   /** Settings that the topics get in place of their own. */
   readonly configs?: ReadonlyMap<string, string>
+  /** What happens to the records that retention would delete at once. Without it, they stop the restore. */
+  readonly expired?: ExpiryChoice | undefined
   readonly replicationFactor?: number | undefined
   readonly onProgress?: (copiedBytes: number, totalBytes: number) => void
 }
@@ -105,6 +109,16 @@ export async function restoreCluster(
   if (!snapshot && topics.length + report.problems.length === 0)
     throw new InputError(`${source.url} contains no data from another cluster; see loggerhead remote list`)
   const isWhole = words.length === 0
+  const fresh = options.undeletes ? [] : topics.filter(({ name }) => !own.has(name))
+  const brokerDefaults = isWhole && snapshot?.settings.find(({ type }) => type === 'broker')?.configs
+  const expiring = await findExpiringAtRestore(
+    client,
+    fresh,
+    options.configs ?? new Map(),
+    brokerDefaults || {},
+  )
+  const kept = settleExpiry(expiring, options.expired, options.configs)
+  report.notes.push(...keptLines(kept))
   // Without these defaults, a topic could expire records that it had kept.
   if (snapshot && isWhole)
     await restoreSettings(
@@ -113,7 +127,8 @@ export async function restoreCluster(
       report,
     )
   const filled: Filled[] = []
-  await forEachConcurrently(REQUESTS_AT_ONCE, topics, async topic => {
+  await forEachConcurrently(REQUESTS_AT_ONCE, topics, async planned => {
+    const topic = { ...planned, configs: { ...planned.configs, ...kept.get(planned.name) } }
     const newId = await (own.has(topic.name)
       ? resumeTopic(topic, options, report)
       : createTopic(topic, nextOffsetOf(topic, snapshot, client.clock.wall()), options, report))
@@ -135,7 +150,7 @@ export async function restoreCluster(
   const complete = filled.filter(({ ends, uploaded }) => ends.size === uploaded.length)
   await awaitLeaders(complete, options)
   await open(complete.filter(({ uploaded }) => uploaded.length > 0))
-  for (const topic of complete) await reportTopic(topic, client, report)
+  for (const topic of complete) reportTopic(topic, report)
   if (snapshot) await restoreClients(client, snapshot, topics, isWhole, report)
   if (options.newName === undefined) report.lost.push(...lossesOf(snapshot, isWhole))
   return { ...report, snapshot }
@@ -383,7 +398,7 @@ async function openTopic(topic: Filled, options: ClusterRestoreOptions): Promise
 }
 
 /** Reports what a topic has and lacks. */
-async function reportTopic(topic: Filled, client: KafkaClient, report: RestoreReport): Promise<void> {
+function reportTopic(topic: Filled, report: RestoreReport): void {
   const { name, partitions, uploaded, configs } = topic
   if (name === SCHEMAS_TOPIC) return
   if (uploaded.length === 0) {
@@ -392,13 +407,6 @@ async function reportTopic(topic: Filled, client: KafkaClient, report: RestoreRe
     else report.lost.push(`all records of ${name}, because ${why}; the topic was recreated empty`)
     return
   }
-  const retentionMs = Number(await settingOf(client, name, 'retention.ms'))
-  const expires = retentionMs >= 0 && (await settingOf(client, name, 'cleanup.policy'))?.includes('delete')
-  if (expires && uploaded.some(({ oldestMs }) => oldestMs + retentionMs < client.clock.wall()))
-    report.notes.push(
-      `${name} contains records older than retention.ms=${retentionMs}, which will now expire; to keep ` +
-        'them, delete it, and restore it with --topic-config retention.ms=-1',
-    )
   report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(topic.bytes)}`)
   if (partitions > LISTED_PARTITIONS_MAX) {
     const oldestMs = uploaded.reduce((oldest, one) => Math.min(oldest, one.writtenAtMs), Infinity)

@@ -8,6 +8,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { findKvParts } from '../../../tiering/format/cluster-snapshot.ts'
 import { withClient } from '../../connect/cluster-flags.ts'
+import { type ExpiredOption, expiredOption } from '../../expired-option.ts'
 import { UsageError } from '../../failure.ts'
 import { asRootOption, leaveRoot, type RootOptions } from '../../leave-root.ts'
 import { parseCount } from '../../numbers.ts'
@@ -27,7 +28,7 @@ import {
   withObjectStoreFlags,
 } from './object-store-flags.ts'
 
-interface RestoreOptions extends ObjectStoreFlags, RootOptions {
+interface RestoreOptions extends ObjectStoreFlags, RootOptions, ExpiredOption {
   snapshot?: string
   replicas?: string
   topicConfig: string[]
@@ -62,6 +63,7 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
     .option('--before <time>', 'ignore data written to the store at or after this time, such as -10m')
     .option('--skip-damaged', 'skip the records in missing or corrupt objects')
     .option('--kv-file <file>', 'save the key-value store snapshot to this file, for loggerhead kv restore')
+    .addOption(expiredOption())
     .addOption(asRootOption())
     .addHelpText('after', help)
     .action((url: string | undefined, options: RestoreOptions) =>
@@ -99,6 +101,7 @@ async function restore(
     newName: options.as,
     undeletes: options.undelete,
     beforeMs,
+    expired: options.expired,
     skipsDamage: options.skipDamaged,
     configs: new Map(options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))),
     replicationFactor:
