@@ -216,6 +216,10 @@ test.each([
     { 'process.roles': 'controller' },
     'process.roles (createBroker) is controller, but no cluster is configured: add the broker role, or set controller.quorum.voters',
   ],
+  [
+    { 'log.dir': '/a,s3://b' },
+    'log.dir=/a,s3://b (createBroker): s3:// URLs are not supported here: specify a local path',
+  ],
   [{ 'log.dirs': '/a, /b,/a' }, 'log.dirs=/a,/b,/a (createBroker): must not list a directory twice'],
   [{ 'log.dirs': '' }, 'log.dirs= (createBroker): must list at least one directory'],
   [

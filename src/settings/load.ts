@@ -9,6 +9,7 @@
  */
 
 import { didYouMean } from '../base/did-you-mean.ts'
+import { validateLocalPath } from '../base/local-path.ts'
 import type { SecretSources } from '../base/secret-sources.ts'
 import { findUnit, toPlainNumber, UnitError } from '../protocol/setting-units.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
@@ -523,6 +524,8 @@ function contradictions(config: Config): string[] {
     refuse(retention, `must be a whole number, because of ${shown('loggerhead.kv.compaction.mode')}`)
   const dirs = config.isGiven('log.dirs') ? 'log.dirs' : 'log.dir'
   if (config.logDirs.length === 0) refuse(dirs, 'must list at least one directory')
+  const asUrl = config.logDirs.map(validateLocalPath).find(problem => problem !== undefined)
+  if (asUrl) refuse(dirs, asUrl)
   if (new Set(config.logDirs).size < config.logDirs.length) refuse(dirs, 'must not list a directory twice')
   const unknown = findUnknownLogDirs(config, config.value('cordoned.log.dirs'))
   if (unknown.length > 0) refuse('cordoned.log.dirs', `not in ${dirs}: ${unknown.join(', ')}`)
