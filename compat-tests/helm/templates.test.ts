@@ -160,14 +160,21 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     })
 
     test('restore into new claims while neither brokers nor backups run', async () => {
-      const all = await render(`${BACKUP},backup.restore=broker-1`)
+      const retention = String.raw`backup.expired=keep,settings.log\.retention\.ms=86400000`
+      const all = await render(`${BACKUP},backup.restore=broker-1,${retention}`)
       const named = (name: string) => all.find(({ metadata }) => metadata.name === name)
       expect(all.find(({ kind }) => kind === 'StatefulSet').spec.replicas).toBe(0)
       expect(named('loggerhead-bk-1')).toBeUndefined()
       expect(named('data-loggerhead-3').metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' })
       const pod = named('loggerhead-restore-3').spec.template.spec
       expect(claimsOf(pod)).toEqual(['data-loggerhead-3', 'vault'])
-      expect(pod.containers[0].args).toEqual(expect.arrayContaining(['/backups/broker-1', '--set=node.id=3']))
+      const args = [
+        '/backups/broker-1',
+        '--set=node.id=3',
+        '--expired=keep',
+        '--set=log.retention.ms=86400000',
+      ]
+      expect(pod.containers[0].args).toEqual(expect.arrayContaining(args))
     })
 
     test('refuse to leave out so many brokers that a partition may be in no backup', async () => {

@@ -86,6 +86,9 @@ backup:
   # Backup to restore: a path in the claim, or "." for the newest. While it is set, Jobs restore the backup
   # and no broker runs.
   restore: ""
+  # Required if retention would immediately delete restored records: "keep" removes the limits of their
+  # topics, and "delete" accepts that.
+  expired: ""
   resources:
     requests:
       cpu: 100m

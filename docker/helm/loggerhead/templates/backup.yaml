@@ -82,6 +82,13 @@ metadata:
 spec:
   backoffLimit: 2
   {{- $args := list "restore" (clean (printf "/backups/%s" $backup.restore)) (printf "--set=node.id=%v" $id) }}
+  {{- if $backup.expired }}{{ $args = append $args (printf "--expired=%s" $backup.expired) }}{{ end }}
+  {{- /* The command checks whether the brokers' retention would delete what it restores. */}}
+  {{- range $key, $value := $.Values.settings }}
+  {{- if or (hasPrefix "log.retention." $key) (eq $key "log.cleanup.policy") }}
+  {{- $args = append $args (printf "--set=%s=%s" $key (ternary $value (toJson $value) (kindIs "string" $value))) }}
+  {{- end }}
+  {{- end }}
   template: {{- include "loggerhead.backupPod" (dict "root" $ "id" $id "args" $args) | nindent 4 }}
 {{- else }}
 ---
