@@ -72,7 +72,8 @@ async function sendLetters(
   const sent = new Map(
     (await fetchShareOffsets(client, bookmark)).map(one => [topicPartitionKey(one), one.offset]),
   )
-  const bounds = await readBounds(client, await requirePartitions(client, [letterTopic]))
+  const isolation = 'read-committed'
+  const bounds = await readBounds(client, await requirePartitions(client, [letterTopic]), isolation)
   // The end is fixed now. Otherwise records that fail again would go round for ever.
   const positions = bounds.map(({ start, end, ...partition }) => ({
     ...partition,
@@ -88,7 +89,7 @@ async function sendLetters(
   await moveBookmark(positions)
   const topics = new Set((await fetchShareOffsets(client, group)).map(({ topic }) => topic))
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
-  for await (const batch of new PartitionFetcher(client, positions).batches()) {
+  for await (const batch of new PartitionFetcher(client, positions, { isolation }).batches()) {
     await lock?.requireHeld()
     await redrive.send(batch)
     const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
@@ -174,7 +175,9 @@ class Redrive {
     if (!topics.has(letter.topic)) return `${group} does not consume this topic`
     if (isUnverified(letter) && unverified !== 'send')
       return 'the dead letter contains neither a copy nor the id of its topic'
-    const record = (await this.#originals.find(letter)) ?? letter.copy
+    const original = await this.#originals.find(letter)
+    if (original && (await this.#originals.wasAborted(letter, original))) return 'its transaction was aborted'
+    const record = original ?? letter.copy
     if (!record) return missingRecordText(letter, this.#client.view.topicIdOf(letter.topic))
     if (dry) return undefined
     const own = record.headers.filter(({ key }) => String(key) !== GROUP_HEADER)

@@ -1,10 +1,13 @@
 /**
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { TransactionalClient } from '../../../../test/support/clients/transactional-client.ts'
 import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
 import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
+import { nodeWorld } from '../../../base/node/node-world.ts'
+import { KafkaClient } from '../../../client/kafka-client.ts'
 
 /** Starts a broker whose topic `mails` has three records. The group `mailer` has a dead-letter topic. */
 async function start(settings = '') {
@@ -237,6 +240,33 @@ test('a new dead-letter topic keeps its letters, unless it was given a retention
     lengths.push((await broker.records(topic)).length)
   }
   expect(lengths).toEqual([1, 0])
+})
+
+test('redrive sends no record of an open or aborted transaction', async () => {
+  const { broker, cli, reject } = await start('share.isolation.level=read_uncommitted')
+  const client = new KafkaClient({
+    bootstrap: [{ host: '127.0.0.1', port: broker.port }],
+    world: nodeWorld(),
+  })
+  onTestFinished(() => client.close())
+  const times = { transactionTimeoutMs: 60_000, requestTimeoutMs: 10_000 }
+  const producer = new TransactionalClient(client, { transactionalId: 'billing', protocol: 'new', ...times })
+  await producer.start()
+  await cli('consume mails --share mailer -n 3')
+  await producer.send({ topic: 'mails', partition: 0 }, [Buffer.from('aborted')])
+  await reject(1)
+  const notes = [expect.stringContaining('mails-0@3 is held back by an open transaction')]
+  expect(await cli('group redrive mailer')).toMatchObject({ code: 1, notes })
+  await producer.end(false)
+  await producer.send({ topic: 'mails', partition: 0 }, [Buffer.from('committed')])
+  await producer.end(true)
+  await reject(1)
+  const values = async () => (await broker.records('mails', { from: 3 })).map(({ value }) => value)
+  expect(await values()).toEqual(['committed'])
+  expect((await cli('group redrive mailer')).notes).toEqual([
+    'skipped mails-0@3: its transaction was aborted',
+  ])
+  expect(await values()).toEqual(['committed', 'committed'])
 })
 
 test('redrive compresses a large record, and skips one that is still too large', async () => {
