@@ -137,6 +137,16 @@ test('leaves out aborted and open transactions of a cluster, but not the records
   expect((await client.requireTopic('copy')).partitions[0]!.replicas).toHaveLength(3)
 })
 
+test('gives the topic of a single broker three replicas in a cluster', async () => {
+  const { folder, broker, backUp } = await start()
+  await broker.produce('orders', { value: 'tea' })
+  await backUp()
+  await using cluster = await createCluster({ config })
+  const { cli, client } = connect(cluster.brokers[0]!)
+  expect(await cli(`restore ${folder}/monday --topic orders`)).toMatchObject({ code: 0 })
+  expect((await client.requireTopic('orders')).partitions[0]!.replicas).toHaveLength(3)
+})
+
 test('keeps the timestamps, even if a leader is slow to learn that it must not replace them', async () => {
   const folder = await temporaryFolder()
   await using cluster = await createCluster({ dataDir: folder, dev: true, config })

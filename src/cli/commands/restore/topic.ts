@@ -21,6 +21,7 @@ import {
   type AdminNewTopic,
   type CreatedTopic,
   createTopics,
+  inheritedFactorOf,
   waitForMetadata,
 } from '../../../client/topics.ts'
 import {
@@ -129,7 +130,7 @@ async function copyTopic(
   const existing = await findTargets(run, name, sources)
   await requireNoWorkers(run, name)
   const defaults = existing ? new Map() : await readDefaults(run, name)
-  const wanted = newTopicOf(run, plan, topic, name, defaults)
+  const wanted = await newTopicOf(run, plan, topic, name, defaults)
   const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
   const survey = await withProgress(progress('checking'), onBytes => surveyPartitions(sources, onBytes))
   const present = existing?.reduce((sum, { end }) => sum + end, 0) ?? 0
@@ -231,14 +232,14 @@ async function readSettings({ client }: Run, name: string): Promise<CreatedTopic
   return new Map(described.map(one => [one.name, one.value]))
 }
 
-function newTopicOf(
+async function newTopicOf(
   { client, options }: Run,
   { primary }: RestorePlan,
   topic: TopicImage,
   name: string,
   defaults: CreatedTopic['configs'],
 ) {
-  const replicationFactor = Math.min(targetNodesOf(topic.partitions[0]!).length, client.view.brokers.size)
+  const replicationFactor = await inheritedFactorOf(client, name, targetNodesOf(topic.partitions[0]!).length)
   const stored = [...primary.metadata.configsOf(ConfigResourceCode.TOPIC, topic.name)].filter(
     ([key, value]) =>
       !NOT_COPIED.test(key) && !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
