@@ -8,7 +8,12 @@ import { ErrorCode, errorFromCode, KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
-import { DEAD_LETTER_CONSENT, KEEP_ALL_CONFIGS } from '../../protocol/queue-topics.ts'
+import {
+  BROKER_RETENTION,
+  DEAD_LETTER_CONSENT,
+  FINISHED_RETENTION,
+  KEEP_ALL_CONFIGS,
+} from '../../protocol/queue-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { IgnoredSettings } from '../../settings/effective-settings.ts'
@@ -69,7 +74,7 @@ export class TopicCreation implements TopicAdmin {
     charge?: ChargeMutations,
   ): Promise<(TopicImage | KafkaError)[]> {
     const wanted = topics
-      .map(withOwnDefaults)
+      .map(topic => withOwnDefaults(isQueueOnUse(topic) ? this.#asDeclared(topic.name, topic) : topic))
       .map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
@@ -95,12 +100,12 @@ export class TopicCreation implements TopicAdmin {
     }
   }
 
-  async createNew(name: string, options: Partial<RequestedTopic>): Promise<TopicImage> {
-    // A client can be faster than the start that creates the declared topics.
+  /** A client can be faster than the start that creates the declared topics. */
+  #asDeclared(name: string, options: Partial<RequestedTopic>): RequestedTopic {
     const declared = this.#declared?.findTopic(name)
     const countOf = (key: 'partitions' | 'replicationFactor') =>
       (options[key] ?? -1) === -1 ? (declared?.[key] ?? -1) : options[key]!
-    const wanted = {
+    return {
       assignments: [],
       ...options,
       name,
@@ -108,6 +113,10 @@ export class TopicCreation implements TopicAdmin {
       replicationFactor: countOf('replicationFactor'),
       configs: [...(options.configs ?? []), ...(declared?.configs ?? [])],
     }
+  }
+
+  async createNew(name: string, options: Partial<RequestedTopic>): Promise<TopicImage> {
+    const wanted = this.#asDeclared(name, options)
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
     const source = wanted.configs.find(one => isSourceSetting(one.name))
     if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)
@@ -171,6 +180,14 @@ export class TopicCreation implements TopicAdmin {
 }
 
 const TIMEOUT_MS = 5_000
+
+/** Returns whether a request is that of `loggerhead/queue`, which stands for a creation on first use. */
+function isQueueOnUse({ partitions, assignments, configs }: RequestedTopic): boolean {
+  const isQueue = configs.some(
+    one => one.name === FINISHED_RETENTION && one.value === String(BROKER_RETENTION),
+  )
+  return isQueue && partitions === -1 && [...assignments].length === 0
+}
 
 /** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */
 function withOwnDefaults(topic: RequestedTopic): RequestedTopic {

@@ -17,6 +17,8 @@ import { readBounds } from '../../../client/offsets.ts'
 import { PartitionFetcher, type ReadBatch } from '../../../client/partition-fetcher.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
 import { isUnverified, missingRecordText } from '../../../client/records/dead-letter.ts'
+import { LETTER_TOPIC } from '../../../client/share/group-defaults.ts'
+import { defaultDeadLetterTopicOf } from '../../../client/share/job-topics.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -37,7 +39,6 @@ interface RedriveOptions extends ClusterFlags {
   dry?: boolean
 }
 
-const LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 /** The header by which other groups can recognize a record that was sent again. */
 const GROUP_HEADER = 'loggerhead.redrive.group'
 const LARGE_BYTES = 64 << 10
@@ -47,18 +48,26 @@ export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: strin
   const { type } = await requireGroup(client, group)
   if (type !== 'share')
     throw new InputError(`${group} is a ${type} group: only share groups have dead letters`)
-  const [setting] = await describeConfigs(client, { type: 'group', name: group }, [LETTER_TOPIC])
-  if (!setting?.value)
-    throw new InputError(`group ${group} has no dead-letter topic: ${LETTER_TOPIC} is not set`)
-  if (options.to === setting.value) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
-  if (options.dry) return sendLetters(run, group, setting.value)
+  const letterTopic = await letterTopicOf(client, group)
+  if (options.to === letterTopic) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
+  if (options.dry) return sendLetters(run, group, letterTopic)
   const waiting = () => terminal.note(`waiting for another redrive of ${group} to finish`)
   const lock = await acquireGroupLock(client, `${group}.redrive.lock`, waiting)
   try {
-    await sendLetters(run, group, setting.value, lock)
+    await sendLetters(run, group, letterTopic, lock)
   } finally {
     await lock.release()
   }
+}
+
+/** Before Kafka 4.4, a group cannot name its topic, and workers write to the default one. */
+async function letterTopicOf(client: KafkaClient, group: string): Promise<string> {
+  const [setting] = await describeConfigs(client, { type: 'group', name: group }, [LETTER_TOPIC])
+  if (setting?.value) return setting.value
+  const topics = (await fetchShareOffsets(client, group)).map(({ topic }) => topic)
+  const [topic] = await client.refresh([await defaultDeadLetterTopicOf(client, group, topics)])
+  if (topic!.partitions.length > 0) return topic!.name
+  throw new InputError(`group ${group} has no dead-letter topic: ${LETTER_TOPIC} is not set`)
 }
 
 async function sendLetters(

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../../test/support/clients/command-line.ts'
 import { TransactionalClient } from '../../../../test/support/clients/transactional-client.ts'
 import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
+import { work } from '../../../queue.ts'
 import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { KafkaClient } from '../../../client/kafka-client.ts'
@@ -42,7 +43,7 @@ function letterOf(group: string, topic: string, offset: number, copy: string | n
 }
 
 test('consume --share accepts or releases what it prints, and locks nothing else', async () => {
-  const { lines, json } = await start()
+  const { lines, json } = await start('loggerhead.share.retry.backoff.ms=0')
   expect(await lines('consume mails --share mailer -n 1 --release -f %v,%c\\n')).toEqual(['a,1'])
   expect(await lines('consume mails --share mailer -n 2 -f %v,%c\\n')).toEqual(['a,2', 'b,1'])
   expect(await json('consume mails --share mailer -n 1')).toMatchObject({ value: 'c', deliveryCount: 1 })
@@ -102,6 +103,35 @@ test('seek creates and moves a share group, which can then forget its topic and 
   expect(await json('group describe mailer')).toMatchObject([{ partitions: [] }])
   await lines('group delete mailer')
   expect(await json('group list')).toEqual([])
+})
+
+test.each(['consume mails --share new -n 1', 'group seek new --share --topics mails --to 1'])(
+  '%s gives the group a backoff and dead letters',
+  async line => {
+    const { broker, lines } = await start()
+    await lines(line)
+    expect(await lines('consume mails --share new -n 1 --release')).toEqual(['b'])
+    expect(await lines('config get group new')).toContainEqual(
+      expect.stringMatching(/backoff.ms +(1s|1000) +group/),
+    )
+    const rejected = await lines('consume mails --share new -n 1 --reject')
+    expect((await broker.waitForRecords('dlq.new', 1)).map(({ value }) => value)).toEqual(rejected)
+  },
+)
+
+test('redrive finds the dead letters that a worker has written on a Kafka without them', async () => {
+  const { broker } = await startLiveBroker({ topics: ['mails'], kafkaVersion: '4.2' })
+  await broker.produce('mails', { value: 'a' })
+  const options = { brokers: [broker.address], group: 'mailer', topics: ['mails'], onError() {} }
+  const worker = await work(options, job => job.reject())
+  await broker.waitForNoLag('mailer')
+  await worker.close()
+  const { id: topicId } = broker.topics().find(({ name }) => name === 'mails')!
+  expect(await broker.records('dlq.mailer')).toMatchObject([
+    { headers: { '__dlq.errors.topic.id': topicId } },
+  ])
+  expect(await runCommand(['group', 'redrive', 'mailer', '-b', broker.address])).toMatchObject({ code: 0 })
+  expect(await broker.records('mails')).toMatchObject([{ value: 'a' }, { value: 'a' }])
 })
 
 test('redrive sends each dead letter back once, from the record in its topic', async () => {
@@ -165,7 +195,9 @@ test('redrive takes the copy of a record that is gone', async () => {
 })
 
 test('redrive skips lost records, forged letters, double letters and those of other groups', async () => {
-  const { broker, cli, lines, reject, sentAgain } = await start()
+  const { broker, cli, lines, reject, sentAgain } = await start(
+    'errors.deadletterqueue.copy.record.enable=false',
+  )
   await reject(2)
   await lines('topic trim mails -o 1')
   const [, second] = await broker.records('dlq.mails')
