@@ -115,6 +115,7 @@ rebalance delay directly under \`group.*\`. See [the guide to groups](../guides/
       'See the guides to [authentication](../guides/authentication.md) and [tokens](../guides/tokens.md).',
     settings: [
       'loggerhead.users',
+      'config.providers',
       'sasl.*',
       'connections.max.reauth.ms',
       'connection.failed.authentication.delay.ms',

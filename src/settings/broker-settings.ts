@@ -75,6 +75,12 @@ export const kafkaSettings = {
     dynamic: true,
     doc: 'Compression level for topics with compression.type=zstd.',
   }),
+  'config.providers': list('', {
+    dynamic: true,
+    doc:
+      'Providers that resolve placeholders in the startup configuration: env, file or directory. Changes ' +
+      'at runtime are rejected.',
+  }),
   'connection.failed.authentication.delay.ms': int(100, {
     min: 0,
     doc:

@@ -16,7 +16,6 @@ export const plannedSettings = {
   'broker.heartbeat.interval.ms': int(2000),
   'broker.session.timeout.ms': int(9000),
   'client.quota.callback.class': javaClass(null),
-  'config.providers': list('', { dynamic: true }),
   'controlled.shutdown.enable': boolean(true),
   'controller.quorum.auto.join.enable': boolean(false),
   'controller.quorum.election.backoff.max.ms': int(1000, { min: 0 }),
