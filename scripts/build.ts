@@ -1,6 +1,6 @@
 /**
- * Builds the package into an empty `dist` folder. With `--without-types`, it has only the code, which is enough
- * for the container image.
+ * Builds the package into an empty `dist` folder. With `--without-types`, it has only the code, which is
+ * enough for the container image.
  */
 import { rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

@@ -93,14 +93,17 @@ const otherEngine = join(root, 'src', 'storage', 'btree', 'btree.ts')
 const store = join(root, 'src', 'store.ts')
 
 /**
- * The entry point of queues. One file has what it shares with the store, one what it shares with the broker, and
- * one the Kafka client. So a worker loads neither the store nor the broker, and these do not load the client.
+ * The entry point of queues. One file has what it shares with the store, one what it shares with the broker,
+ * and one the Kafka client. So a worker loads neither the store nor the broker, and these do not load the
+ * client.
  */
 const queue = join(root, 'src', 'queue.ts')
 /** These modules stay in the entry point. In the client's file, they would make each command load croner. */
 const queueFolder = join(root, 'src', 'client', 'queue')
 
-/** The modules of `createBroker` and `createCluster`. One file contains both, because they share most code. */
+/**
+ * The modules of `createBroker` and `createCluster`. One file contains both, because they share most code.
+ */
 const embedded = ['embedded-broker.ts', 'embedded-cluster.ts'].map(name =>
   join(root, 'src', 'embedded', name),
 )
@@ -131,8 +134,8 @@ const imported = entryPoints.map(({ name }) => name)
 const required = entryPoints.filter(({ hasCommonjs }) => hasCommonjs).map(({ name }) => name)
 
 /**
- * Returns the type declarations of an entry point for programs that use `require`. These declarations refer to
- * the types of the ES modules. A class is a value and a type.
+ * Returns the type declarations of an entry point for programs that use `require`. These declarations refer
+ * to the types of the ES modules. A class is a value and a type.
  */
 function commonjsTypes({ name, exports }: OutputChunk): string {
   const [place, options] = [`'../${name}.js'`, `with: { 'resolution-mode': 'import' }`]
@@ -343,8 +346,8 @@ function bundlePackage({ output, ...inputs }: BuildOptions): Promise<RolldownOut
           },
           {
             // The modules that `cli/main` imports statically, and that every command therefore loads. Modules
-            // that the groups above already contain stay in those groups. What a start shares with the cluster
-            // commands is here too, or a start would load the Kafka client.
+            // that the groups above already contain stay in those groups. What a start shares with the
+            // cluster commands is here too, or a start would load the Kafka client.
             debugName: 'every command',
             name(id, graph) {
               ofMain ??= reachable([main], graph)

@@ -23,7 +23,9 @@ const besideImporter: Plugin = {
   },
 }
 
-/** Writes the declarations into a folder. Throws if the sources have type errors, after tsc has printed them. */
+/**
+ * Writes the declarations into a folder. Throws if the sources have type errors, after tsc has printed them.
+ */
 export async function writeDeclarations(folder: string): Promise<void> {
   const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-declarations-'))
   try {

@@ -15,8 +15,9 @@ if (isAbsolute(npm_package_resolved) && npm_command !== 'pack' && npm_command !=
 }
 
 /**
- * To install the tools for the build, npm runs a second npm in its temporary clone. That one inherits `-g`, so
- * it replaces the package's folder with a link to the clone, and the installation would vanish with the clone.
+ * To install the tools for the build, npm runs a second npm in its temporary clone. That one inherits `-g`,
+ * so it replaces the package's folder with a link to the clone, and the installation would vanish with the
+ * clone.
  *
  * It would also delete the dependencies that were unpacked by then. So package.json bundles one dependency,
  * which makes npm unpack the package before all the others.

@@ -1,4 +1,4 @@
-/** Installs the locked dependencies. Every npm script runs this first, so a fresh clone needs nothing else. */
+/** Installs the locked dependencies. The npm scripts run this first, so they work in a fresh clone. */
 import { dirname } from 'node:path'
 import { installLocked } from './install-locked.ts'
 

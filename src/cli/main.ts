@@ -6,6 +6,7 @@
  */
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
+import { exitDespiteUnreadLog } from '../base/node/log-output.ts'
 import { LOGGERHEAD_VERSION } from '../base/version.ts'
 import type { Verbs } from './aliases/translate.ts'
 import { cliFailureOf } from './failure.ts'
@@ -95,9 +96,6 @@ Examples:
 
 For help with a command: loggerhead help start`
 
-/** How long a broker that has stopped waits for the reader of its log. */
-const LAST_LINES_MS = 5_000
-
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
   if (!terminal) {
@@ -130,13 +128,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   process.off('beforeExit', endEarly)
   // A name server that does not answer would keep the process alive for many seconds.
   if (!terminal) cancelLookups()
-  // A log pipe that nobody reads would keep a stopped broker's process alive for ever.
-  if (
-    !terminal &&
-    verbs[args[0]!]?.isServer &&
-    process.stdout.writableLength + process.stderr.writableLength > 0
-  )
-    setTimeout(process.exit, LAST_LINES_MS).unref()
+  if (!terminal && verbs[args[0]!]?.isServer) exitDespiteUnreadLog()
 }
 
 /** Returns the program with all its commands, from which `npm run docs` generates their reference. */

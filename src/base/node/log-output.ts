@@ -11,6 +11,8 @@ type WriteLine = (line: string) => void
 
 /** Tens of thousands of lines, so a log collector that restarts misses none. */
 const UNREAD_BYTES_MAX = 8 << 20
+/** How long a broker that has stopped waits for the reader of its log. */
+const LAST_LINES_MS = 5_000
 
 /** For a process that we own. A stream would end at the first failed write to a file, so files bypass it. */
 export function openLogOutput(stream: Writable & { fd: number }): WriteLine {
@@ -39,6 +41,12 @@ export function logToFile(descriptor: number): WriteLine {
       return false
     }
   })
+}
+
+/** A log pipe that nobody reads would keep the process of a stopped broker alive for ever. */
+export function exitDespiteUnreadLog(): void {
+  if (process.stdout.writableLength + process.stderr.writableLength > 0)
+    setTimeout(() => process.exit(), LAST_LINES_MS).unref()
 }
 
 function countingSkipped(tryWrite: (line: string) => boolean): WriteLine {
