@@ -62,6 +62,17 @@ test('brokers show each other certificates, whatever clients must do', async () 
   changing.close()
 })
 
+test("links with the cluster's authority use only the listed ciphers of TLS 1.3", async () => {
+  const certificates = await open({
+    'listener.name.controller.loggerhead.certificates.source': 'cluster',
+    'loggerhead.cluster.secret': 'secret',
+    'loggerhead.cluster.tls.optional': 'true',
+    'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_AES_256_GCM_SHA384',
+  })
+  expect(certificates.ofBrokers!.client.context().ciphers).toBe('TLS_AES_256_GCM_SHA384')
+  certificates.close()
+})
+
 test.each([
   ['the store of the clients', {}, false],
   ['that store, for a super user', { 'super.users': 'User:CN=ann' }, true],

@@ -54,7 +54,6 @@ const BOUND_LINKS: FixedSettings = {
   'ssl.client.auth': 'none',
   'ssl.enabled.protocols': ['TLSv1.3'],
   'ssl.protocol': 'TLSv1.3',
-  'ssl.cipher.suites': [],
 }
 
 const NO_KEY_STORE: FixedSettings = { 'ssl.keystore.location': null, 'ssl.keystore.key': null }
@@ -292,7 +291,14 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
   if (listener !== config.quorum?.listener.name) return settings
   const isManaged = certificateSourceOf(config, listener) === 'cluster'
   if (!isManaged && config.quorum.listener.protocol !== 'SSL') return settings
-  const bound = { ...BOUND_LINKS, ...(config.value('loggerhead.cluster.tls.optional') ? {} : NO_KEY_STORE) }
+  const bound = {
+    ...BOUND_LINKS,
+    ...(config.value('loggerhead.cluster.tls.optional') ? {} : NO_KEY_STORE),
+    // A list that is meant for clients may have only ciphers of TLS 1.2, and must not stop the links.
+    get 'ssl.cipher.suites'() {
+      return settings.valueFor(listener, 'ssl.cipher.suites').filter(name => /^TLS_(?!.*_WITH_)/.test(name))
+    },
+  }
   const fixed: FixedSettings = isManaged ? bound : { 'ssl.client.auth': 'required' }
   return {
     hasOwn: (listener, name) => settings.hasOwn(listener, name),
