@@ -11,6 +11,7 @@
 import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
 import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { isCheckpoint } from '../../protocol/internal/checkpoint-groups.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { OffsetDelete } from '../../protocol/messages/offset-delete.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
@@ -239,6 +240,7 @@ function isLeftover({ topic, committed: { topicId } }: StoredOffset, topics: Top
 function isExpired(group: Group, offset: StoredOffset, ageOf: AgeOf, retentionMs: number): boolean {
   if (group.isSubscribedTo(offset.topic)) return false
   const { committed } = offset
+  if (isCheckpoint(group.id, committed.offset)) return false
   const since = group.retentionStart(committed.commitTimestamp)
   if (since === undefined) return false
   const { commitTimestamp, expireTimestamp } = committed

@@ -1,9 +1,12 @@
 /** The routes for mirrors. The rights on the group `mirror.NAME` say who may see or delete one. */
+
 import * as v from 'valibot'
+import { deleteGroup } from '../../../client/groups.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import { onGroup } from '../../api/rights.ts'
 import { jsonResponse } from '../../router.ts'
 import type { Caller } from '../../service.ts'
+import { withPrincipalClient } from '../core/context.ts'
 import { route } from '../core/route.ts'
 import { workerCall, workerList } from '../state/worker-calls.ts'
 import {
@@ -81,6 +84,10 @@ export const mirrorRoutes = {
     right: ({ name }) => [onGroup(mirrorGroupOf(name), AclOperation.DELETE)],
     async serve({ name }, call) {
       await remove.call(call.bus, name, {})
+      // If this fails, the checkpoint stays until its topic is deleted. No later mirror accepts it.
+      await withPrincipalClient(call.host, call.principal, client =>
+        deleteGroup(client, mirrorGroupOf(name)),
+      ).catch(() => {})
       return { status: 204 }
     },
   }),

@@ -167,8 +167,8 @@ export class Mirror {
     if (this.#timeline !== this.#timelineOf(store)) throw new KvError('COMPACTED')
     const options = { span, startRevision: target.revision + 1, isWanted: () => true }
     const watcher = store.watches.open(options, () => this.#wake())
-    // The checkpoint is an offset, which expires unless it is committed again.
-    const refreshMs = (settings.value('offsets.retention.minutes') * 60_000) / 4
+    // An unused transactional id expires, and the next change would then fail once.
+    const refreshMs = settings.value('transactional.id.expiration.ms') / 4
     this.#phase = 'following'
     try {
       for (let committedMs = -Infinity; ; watcher.done()) {
