@@ -18,7 +18,7 @@ import { ErrorCode, type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import { Produce } from '../protocol/messages/produce.ts'
 import { buildBatch } from '../protocol/record.ts'
-import type { HeaderInput } from '../protocol/record-writer.ts'
+import type { HeaderInput, RecordInput } from '../protocol/record-writer.ts'
 import { ConnectionError } from './connection-error.ts'
 import { requireSuccess, topicErrorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
@@ -26,7 +26,7 @@ import { partitionOfKey } from './murmur2.ts'
 import { isRetriable } from './retry.ts'
 import { topicPartitionKey } from './topic-partition.ts'
 
-export interface OutgoingRecord {
+export interface OutgoingRecord extends Pick<RecordInput, 'encodedHeaders'> {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly HeaderInput[]
@@ -425,8 +425,9 @@ export function sizeOfAll(records: readonly OutgoingRecord[]): number {
   return records.reduce((sum, record) => sum + sizeOf(record), 0)
 }
 
-function sizeOf({ key, value, headers }: OutgoingRecord): number {
+function sizeOf({ key, value, headers, encodedHeaders }: OutgoingRecord): number {
   let bytes = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  bytes += encodedHeaders?.bytes.length ?? 0
   for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0) + 2
   return bytes
 }

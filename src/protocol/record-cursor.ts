@@ -219,14 +219,23 @@ export class RecordCursor {
     return this.lastHeaders(this.headerCount)
   }
 
-  /**
-   * Returns the last headers. It allocates nothing for the others, and goes on where `checkHeaders` has
-   * stopped.
-   */
+  /** Returns the last headers. It allocates nothing for the others. */
   lastHeaders(most: number): RecordHeader[] {
-    const headers: RecordHeader[] = []
-    if (most === 0) return headers
+    if (most === 0) return []
     const skipped = Math.max(0, this.headerCount - most)
+    return this.#headersFrom(skipped, this.#seekHeader(skipped))
+  }
+
+  /** Like `lastHeaders`, for a record that has more. The earlier ones stay encoded. */
+  splitHeaders(most: number): { encodedHeaders: EncodedHeaders; headers: RecordHeader[] } {
+    const count = this.headerCount - most
+    const start = this.#seekHeader(count)
+    const bytes = this.#bytes.subarray(this.#headersAt, start)
+    return { encodedHeaders: { count, bytes }, headers: this.#headersFrom(count, start) }
+  }
+
+  /** Returns the position after some headers. It goes on where `checkHeaders` has stopped. */
+  #seekHeader(skipped: number): number {
     const checked = this.headerCount - this.uncheckedHeaders
     const isAhead = this.uncheckedHeaders > 0 && checked <= skipped
     const start = isAhead
@@ -234,6 +243,11 @@ export class RecordCursor {
       : this.#skipHeaders(skipped, this.#headersAt, this.#position)
     if (isAhead) [this.#uncheckedAt, this.uncheckedHeaders] = [start, this.headerCount - skipped]
     while (this.uncheckedHeaders > 0) this.checkHeaders()
+    return start
+  }
+
+  #headersFrom(skipped: number, start: number): RecordHeader[] {
+    const headers: RecordHeader[] = []
     this.#after = start
     for (let i = skipped; i < this.headerCount; i++) {
       const key = this.#slice(this.#varint(this.#after))!

@@ -40,7 +40,7 @@ import {
   timestampTypeOf,
   writeInt64,
 } from './record-batch.ts'
-import { RecordCursor, type RecordHeader } from './record-cursor.ts'
+import { type EncodedHeaders, RecordCursor, type RecordHeader } from './record-cursor.ts'
 import { type RecordInput, recordBytes, writeRecord } from './record-writer.ts'
 
 const STORED_LIMITS = storedBatchLimits()
@@ -52,8 +52,8 @@ export interface BatchRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly RecordHeader[]
-  /** Set if the record has earlier headers, which were beyond the reader's limit. */
-  readonly lacksHeaders?: true
+  /** The headers before `headers`, which were beyond the reader's limit. They can only be written again. */
+  readonly encodedHeaders?: EncodedHeaders
 }
 
 export interface BatchOptions {
@@ -157,32 +157,35 @@ export function readRecords(
   return [...iterateRecords(buffer, at, limits)]
 }
 
-/** Returns the record to which the cursor has moved, with at most `headersMax` of its last headers. */
+/** Returns the record to which the cursor has moved, and decodes at most its last `headersMax` headers. */
 export function currentRecord(batch: OpenBatch, headersMax = Number.POSITIVE_INFINITY): BatchRecord {
   const { cursor } = batch
+  const isWhole = cursor.headerCount <= headersMax
   const record = {
     offset: batch.baseOffset + cursor.offsetDelta,
     timestamp: currentTimestamp(batch),
     key: cursor.key,
     value: cursor.value,
-    headers: cursor.lastHeaders(headersMax),
+    headers: isWhole ? cursor.headers : [],
   }
-  // Otherwise a record that seems small would keep the memory of the other headers.
-  return cursor.headerCount > headersMax ? copyOfRecord({ ...record, lacksHeaders: true }) : record
+  if (isWhole) return record
+  // Otherwise a record that seems small would keep the memory of its headers.
+  return headersMax === 0 ? copyOfRecord(record) : { ...record, ...cursor.splitHeaders(headersMax) }
 }
 
 /** Returns a record that does not keep the memory of its batch. */
 export function copyOfRecord(record: BatchRecord): BatchRecord {
-  const { offset, timestamp, key, value, headers, lacksHeaders } = record
+  const { offset, timestamp, key, value, headers, encodedHeaders } = record
   const copy = (bytes: Buffer | null) => bytes && Buffer.from(bytes)
   const copies = headers.map(header => ({ key: copy(header.key)!, value: copy(header.value) }))
   const copied = { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
-  return lacksHeaders ? { ...copied, lacksHeaders } : copied
+  if (!encodedHeaders) return copied
+  return { ...copied, encodedHeaders: { ...encodedHeaders, bytes: Buffer.from(encodedHeaders.bytes) } }
 }
 
 /** Returns the size of a record's key, value and headers. */
-export function payloadBytesOf({ key, value, headers }: BatchRecord): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0)
+export function payloadBytesOf({ key, value, headers, encodedHeaders }: BatchRecord): number {
+  let bytes = (key?.length ?? 0) + (value?.length ?? 0) + (encodedHeaders?.bytes.length ?? 0)
   for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
   return bytes
 }

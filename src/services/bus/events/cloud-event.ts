@@ -88,7 +88,7 @@ export function cloudEventOf(
     if (text !== undefined && !FORBIDDEN.test(text)) fill('partitionkey', text)
     else fill('partitionkeybase64', key.toString('base64'))
   }
-  if (isTruncated || record.lacksHeaders || (key && key.length > PARSED_BYTES_MAX)) {
+  if (isTruncated || record.encodedHeaders || (key && key.length > PARSED_BYTES_MAX)) {
     attributes.set(TRUNCATED, 'true')
     logger.limited(
       `event-truncated ${topic}`,
@@ -99,11 +99,6 @@ export function cloudEventOf(
     )
   }
   return { attributes, data }
-}
-
-/** Returns the headers for a stored copy of a record. They keep the fact that others were left out. */
-export function storedHeadersOf({ headers, lacksHeaders }: BatchRecord): readonly HeaderInput[] {
-  return lacksHeaders ? [...headers, { key: `ce_${TRUNCATED}`, value: 'true' }] : headers
 }
 
 /** Returns the valid attributes of a record in either mode, its data, and whether a limit was hit. */

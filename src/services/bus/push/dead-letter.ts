@@ -8,7 +8,6 @@
  */
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import { storedHeadersOf } from '../events/cloud-event.ts'
 import type { PublishedRecord, RetryState } from './cursor.ts'
 
 const PREFIX = '__dlq.errors.'
@@ -23,6 +22,8 @@ const NAMES = [
   'topic.id',
   'timestamp',
 ] as const
+
+export const ADDED_HEADERS = NAMES.length
 
 type Fields<Value> = Record<(typeof NAMES)[number], Value>
 
@@ -49,7 +50,8 @@ export function pushDeadLetterOf(
   return {
     key: record.key,
     value: record.value,
-    headers: [...storedHeadersOf(record), ...added],
+    ...(record.encodedHeaders && { encodedHeaders: record.encodedHeaders }),
+    headers: [...record.headers, ...added],
     timestamp: nowMs,
   }
 }

@@ -18,6 +18,7 @@ import type { Bus, BusHost } from '../core/context.ts'
 import { ReaderMemory } from '../core/delivery-memory.ts'
 import { EVENT_HEADERS_MAX } from '../events/cloud-event.ts'
 import type { PublishedRecord, PushCursor } from './cursor.ts'
+import { ADDED_HEADERS } from './dead-letter.ts'
 
 /** A long wait makes an idle subscription cheap. */
 const WAIT_MS = 30_000
@@ -135,7 +136,7 @@ export class SubscriptionFeed {
       isolation: 'read-committed',
       maxWaitMs: WAIT_MS,
       maxBytes,
-      headersMax: EVENT_HEADERS_MAX,
+      headersMax: EVENT_HEADERS_MAX + (cursors[0]!.source === 'redrive' ? ADDED_HEADERS : 0),
       partitionBytesMax,
       onUnreadable,
       ownsClient: true,

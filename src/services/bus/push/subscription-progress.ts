@@ -8,8 +8,9 @@
  * finds a retry together with an earlier or a later state of its partition, and `ordering` holds.
  */
 import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
-import { type BatchRecord, buildBatch, readRecords } from '../../../protocol/record.ts'
-import { type EventOrigin, storedHeadersOf } from '../events/cloud-event.ts'
+import { type BatchRecord, buildBatch, currentRecord, openRecords } from '../../../protocol/record.ts'
+import { STEP_HEADERS } from '../../../protocol/record-cursor.ts'
+import { EVENT_HEADERS_MAX, type EventOrigin } from '../events/cloud-event.ts'
 import type { WorkerState, WorkerStateChange } from '../state/worker-state.ts'
 import {
   type CursorKind,
@@ -95,7 +96,13 @@ export class SubscriptionProgress {
   }
 
   async readRecord(task: DeliveryTask): Promise<BatchRecord> {
-    return readRecords(await this.#store.readPayload(RETRY + retryIdOf(task)))[0]!
+    const batch = openRecords(await this.#store.readPayload(RETRY + retryIdOf(task)), 0)
+    batch.cursor.next()
+    while (batch.cursor.uncheckedHeaders >= EVENT_HEADERS_MAX + STEP_HEADERS) {
+      batch.cursor.checkHeaders()
+      await this.#budget.pause()
+    }
+    return currentRecord(batch, EVENT_HEADERS_MAX)
   }
 
   /** Resolves when the present state is durable. The calls during one write share the next one. */
@@ -148,6 +155,6 @@ function changeOf(task: DeliveryTask): WorkerStateChange {
   const { cursorId, offset, timestamp, bytes, attempts, dueAt, verdict } = task
   const place = { topic: task.place.topic, topicId: task.place.topicId, partition: task.place.partition }
   const fields: RetryState = { cursorId, offset, place, timestamp, bytes, attempts, dueAt, verdict }
-  const payload = buildBatch([{ ...task.record!, headers: storedHeadersOf(task.record!) }])
+  const payload = buildBatch([task.record!])
   return { item: RETRY + retryIdOf(task), fields, payload }
 }
