@@ -14,6 +14,7 @@ import { type SubscriptionDefinition, subscriptionGroupOf } from './definition.t
 import { type DeliveryAttempt, durationMsOf } from './schemas.ts'
 import { webhookIdOf } from './signature.ts'
 import { sinkRequestOf } from './sink-request.ts'
+import { withoutSinkPath } from './sink-secret.ts'
 import { type SinkResponse, WebhookSender } from './webhook-sender.ts'
 
 const ATTEMPTS_MAX = 100
@@ -77,7 +78,7 @@ export class WebhookDispatcher {
     const request = await sinkRequestOf(target, id, event, timeMs, backgroundWork)
     const { status, text, ...rest } = await this.#sender.send(request, timeoutMs)
     // A slice of a string would keep the whole string.
-    const response = text && Buffer.from(text).toString('utf8', 0, RESPONSE_BYTES_MAX)
+    const response = text && Buffer.from(withoutSinkPath(text, sink)).toString('utf8', 0, RESPONSE_BYTES_MAX)
     const durationMs = Math.round(clock.mono() - beganMs)
     const noted = { id, topic, partition, offset, attempt, timeMs, durationMs, status, response }
     if (this.#attempts.push(noted) > ATTEMPTS_MAX) this.#attempts.shift()
