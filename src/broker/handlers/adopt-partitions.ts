@@ -7,7 +7,7 @@ import { forEachConcurrently } from '../../base/semaphore.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { AdoptPartitions } from '../../protocol/messages/adopt-partitions.ts'
 import { handler } from '../dispatch/handler.ts'
-import { hasHiddenTopics } from '../requests/hidden-topics.ts'
+import { hasHiddenTopics } from '../dispatch/hidden-topics.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 const CONCURRENT_ADOPTIONS = 16

@@ -3,7 +3,7 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { DescribeHealth } from '../../protocol/messages/describe-health.ts'
 import { handler } from '../dispatch/handler.ts'
-import { hasHiddenTopics } from '../requests/hidden-topics.ts'
+import { hasHiddenTopics } from '../dispatch/hidden-topics.ts'
 
 export const describeHealth = handler(DescribeHealth, {
   versions: [0, 0],

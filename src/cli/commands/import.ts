@@ -88,7 +88,7 @@ async function importFolders(
     return printResult({ terminal, options }, { roots, unknown }, () => returnedLines(roots, unknown))
   }
   const { importKafka } = await import('../../backup/kafka-import/kafka-import.ts')
-  // An import reads hardly any records. Its time depends on the number of partitions, and on Kafka's metadata log.
+  // An import reads few records. Its time depends on the number of partitions, and on the metadata log.
   const listing = new ProgressLine(terminal, world.clock)
   const reading = new ReadProgress(world.disk, terminal, world.clock)
   const metadataFolders = allRoots.map(root => `${root}/${METADATA_FOLDER}`)

@@ -70,7 +70,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   }
   if (!options.dryRun && own.length > 0) await requireAccess(roots)
   const expiring = await findExpiringIn(disk, plan, options, clock.wall())
-  // A dry run also verifies backups on a schedule, and most backups have some records that have expired since.
+  // A dry run also verifies backups on a schedule, and most of them have some expired records.
   const isUndecided = options.dryRun && options.expired === undefined && expiring.length > 0
   if (isUndecided) terminal.note(`a restore requires a choice, because ${expiryText(expiring)}`)
   const topicConfigs = settleExpiry(isUndecided || own.length === 0 ? [] : expiring, options.expired)

@@ -3,8 +3,8 @@
  * works on all topics could not know that it has missed some. Only for clients with rights on the cluster.
  */
 import { AclOperation } from '../../security/acl.ts'
-import type { HandlerContext } from '../dispatch/broker-context.ts'
-import { isGrantedOnTopic } from './access.ts'
+import { isGrantedOnTopic } from '../requests/access.ts'
+import type { HandlerContext } from './broker-context.ts'
 
 export async function hasHiddenTopics(context: HandlerContext): Promise<boolean> {
   const { authorizer, cluster, internalTopics, foregroundWork } = context.broker
