@@ -19,6 +19,8 @@ import { TooManyLoginsError } from '../security/login-throttle.ts'
 import { loginOriginOf, parseBasicAuth } from '../security/password-authenticator.ts'
 import { jsonResponse } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
+import { hasSasl, parseProtocolMap } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
 
@@ -124,41 +126,51 @@ export function canLogIn(
 }
 
 /**
- * Throws an `HttpError` unless the client may read the metrics. While the broker checks access rules, it
- * needs the right to describe the cluster. If no listener takes passwords, a stored one counts all the same:
- * it was made for the scraper.
+ * Returns whether a client may read the names of topics, groups and the like in the metrics. That takes a
+ * login if the listeners demand one. If no listener takes passwords, a stored one counts all the same: it was
+ * made for the scraper.
+ *
+ * Throws an `HttpError` if the client may read no metrics at all: it has sent a wrong password, or ACLs are
+ * checked and it may not describe the cluster.
  */
-export async function authorizeMetrics(
-  request: Credentials,
-  context: Authenticator['context'] & Pick<BrokerContext, 'authorizer'>,
-): Promise<void> {
+export async function authorizeMetrics(request: Credentials, broker: Broker, port: string): Promise<boolean> {
+  const { context } = broker
   const { authorizer, config } = context
-  if (!authorizer || config.value('loggerhead.http.metrics.public')) return
+  if (config.value('loggerhead.http.metrics.public') || !(authorizer || protectsNames(context))) return true
+  if (!authorizer && !parseBasicAuth(request.header('authorization')))
+    return authenticateAsListener(request, broker, port).then(() => true, falseIfRefused)
   const client = httpCallerOf(
     await requirePassword(requireBasic(request), request, context),
     request.clientHost,
   )
   const right = [AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
-  if (authorizer.allows(client, ...right)) return
+  if (!authorizer || authorizer.allows(client, ...right)) return true
   authorizer.recordDenial(client, ...right)
   throw authError(403, `${client.user} is not authorized to describe the cluster`)
 }
 
-/**
- * Returns whether a client may read the reasons of health checks, which name topics, groups and keys. It
- * needs the right to the metrics, and a login if the listeners demand one.
- */
-export async function mayReadReasons(request: Credentials, broker: Broker): Promise<boolean> {
-  const { context } = broker
-  const { authorizer, config } = context
-  if (config.value('loggerhead.http.metrics.public')) return true
-  try {
-    if (authorizer) await authorizeMetrics(request, context)
-    else if (config.listeners.length > 0 && admissionPolicyOf(context).isProtected)
-      await authenticateAsListener(request, broker, 'http')
-    return true
-  } catch (error) {
-    if (error instanceof HttpError) return false
-    throw error
-  }
+/** Returns whether a client may read the reasons of health checks, which name topics, groups and keys. */
+export function mayReadReasons(request: Credentials, broker: Broker): Promise<boolean> {
+  return authorizeMetrics(request, broker, 'http').catch(falseIfRefused)
+}
+
+/** Returns whether `authorizeMetrics` is certain to refuse a wrong password, whatever changes at run time. */
+export function checksScraperPasswords(config: Config): boolean {
+  const hasLogins = config.value('authorizer.class.name') !== '' || config.listeners.some(hasSasl)
+  return hasLogins && !config.value('loggerhead.http.metrics.public')
+}
+
+/** A node that is only a controller knows just the names of the brokers' listeners. In doubt, it protects. */
+function protectsNames(context: BrokerContext): boolean {
+  const { config, cluster } = context
+  if (config.listeners.length > 0) return admissionPolicyOf(context).isProtected
+  const protocols = parseProtocolMap(config.value('listener.security.protocol.map'))
+  // The listeners of services have names in lower case.
+  const mayNeedLogin = (name: string) => name === name.toUpperCase() && protocols.get(name) !== 'PLAINTEXT'
+  return cluster.metadata.brokers.values().some(one => one.listeners.some(({ name }) => mayNeedLogin(name)))
+}
+
+function falseIfRefused(error: unknown): false {
+  if (error instanceof HttpError) return false
+  throw error
 }

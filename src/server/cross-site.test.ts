@@ -11,20 +11,24 @@ const PORT: Port = {
   advertised: [{ scheme: 'http', host: 'KV.example.com', port: 80 }],
 }
 
+const HEALTH = JSON.stringify({ status: 'ready', checks: [{ reason: 'payroll-0 has no leader' }] })
+
 function ask(
   headers: Texts,
   {
     url = '/kv/v1/keys/a',
     settings = {} as Texts,
     needsLogin = false,
+    checksScraperPasswords = false,
     method = 'GET',
     allowed = [] as string[],
   } = {},
 ) {
-  const answer = async () => ({ status: 200, headers: { etag: '"2"' } })
+  const answer = async () => ({ status: 200, headers: { etag: '"2"' }, body: HEALTH })
   const guarded = refuseCrossSite(answer, {
     hostNames: hostNamesOf(loadConfig({ overrides: settings }), [PORT]),
     needsLogin: async () => needsLogin,
+    checksScraperPasswords,
     isMonitoringPath: path => !path.startsWith('/kv/'),
     origins: { setting: 'loggerhead.events.allowed.origins', allowed },
   })
@@ -86,7 +90,7 @@ test('if clients log in, any name is served, but no page of another site', async
   expect(await statusOf({ 'sec-fetch-site': 'cross-site' }, { needsLogin: true })).toBe(403)
 })
 
-test.each(['/health', '/health/ready', '/livez?verbose', '/readyz/non_learner', '/metrics'])(
+test.each(['/health', '/health/ready', '/livez?verbose', '/readyz/non_learner'])(
   '%s is served under any name, and another site can link to it but not load it',
   async url => {
     const from = (dest: string) => ({ 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': dest })
@@ -97,6 +101,25 @@ test.each(['/health', '/health/ready', '/livez?verbose', '/readyz/non_learner', 
     expect(await statusOf({ host: 'a.example' }, { url: `/kv/v1/keys${url}` })).toBe(403)
   },
 )
+
+test('a probe under a foreign name gets the status without the reasons, and one by address gets both', async () => {
+  const bodyFor = async (host: string) => (await ask({ host }, { url: '/health/ready' })).body
+  expect([await bodyFor('a.example'), await bodyFor('10.0.0.1:9644')]).toEqual([
+    '{"status":"ready"}\n',
+    HEALTH,
+  ])
+})
+
+test('metrics are served under a foreign name only with a password that is checked', async () => {
+  const scrape = (headers: Texts, checksScraperPasswords = false) =>
+    statusOf({ host: 'a.example', ...headers }, { url: '/metrics', needsLogin: true, checksScraperPasswords })
+  const login = { authorization: `Basic ${btoa('ann:secret')}` }
+  // In Firefox, a page can send these.
+  expect(await scrape({ 'user-agent': 'Prometheus/3', 'accept-language': '*' })).toBe(403)
+  expect([await scrape(login), await scrape({}, true), await scrape(login, true)]).toEqual([403, 403, 200])
+  for (const host of ['kafka-1:9644', '10.0.0.1:9644', 'kafka-1.kafka-pods.data.svc.cluster.local:9644'])
+    expect(await scrape({ host })).toBe(200)
+})
 
 test.each<Texts>([{ 'user-agent': 'Mozilla/5.0' }, { 'user-agent': 'Prometheus', 'accept-language': '' }])(
   'a browser with %o gets no metrics under a foreign name, and no keys where it would not tell its site',

@@ -7,16 +7,19 @@
  *                                        answer also forbids this use
  *     its own name comes to mean ours    (DNS rebinding) refused, because `Host` is no name of the broker
  *
- * The name does not matter if clients must log in, because a browser keeps passwords by name. Nor does it for
- * health checks and scrapers, which use any name. But metrics have the names of topics and groups, and may
- * need no login, so a browser gets them only under a name of the broker. Pages cannot use gRPC.
+ * The name does not matter if clients must log in, because a browser keeps passwords by name. Metrics may need
+ * no login, so they are served under another name only to a scraper whose password is checked. Load balancers
+ * probe under any name: they get the status, but not the reasons, which name topics and groups. Pages cannot
+ * use gRPC.
  *
  * A port may allow chosen origins. Their pages get the headers of CORS (Fetch Standard, §3.3).
  */
 import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
 import { responseTo } from '../base/http/http-exchange.ts'
 import { canonicalName } from '../base/network.ts'
+import { parseBasicAuth } from '../security/password-authenticator.ts'
 import { isOfOtherSite, type Port } from '../services/port.ts'
+import { jsonResponse } from '../services/router.ts'
 import type { Config } from '../settings/load.ts'
 
 const SETTING = 'loggerhead.http.allowed.hosts'
@@ -36,6 +39,8 @@ export interface CrossSiteRules {
    * Returns whether this port has health or metrics at a path. On another port, it may name a user's data.
    */
   isMonitoringPath(path: string): boolean
+  /** Whether the handler refuses a wrong password for the metrics. */
+  readonly checksScraperPasswords: boolean
   /** The path of a page that has no data by itself. Other sites may link to it. */
   readonly pagePath?: string
   /** Whether the handler itself decides which pages it serves; see `PortDescription`. */
@@ -45,10 +50,10 @@ export interface CrossSiteRules {
 }
 
 /** Returns a handler that answers like `handler`, but not to the pages of web sites. */
-export function refuseCrossSite(
-  handler: HttpHandler,
-  { hostNames, needsLogin, isMonitoringPath, pagePath, checksOrigins, origins }: CrossSiteRules,
-): HttpHandler {
+export function refuseCrossSite(handler: HttpHandler, rules: CrossSiteRules): HttpHandler {
+  const { hostNames, needsLogin, isMonitoringPath, pagePath, checksOrigins, origins } = rules
+  const hasPassword = ({ header }: HttpRequest) =>
+    rules.checksScraperPasswords && parseBasicAuth(header('authorization')) !== undefined
   return async request => {
     const { method, url, header } = request
     const path = pathOf(url)
@@ -64,20 +69,25 @@ export function refuseCrossSite(
       )
     if (cors && method === 'OPTIONS') return preflightOf(header, cors)
     const name = canonicalName(host.replace(/:\d*$/, ''))
-    const isBrowser = isOfBrowser(header)
-    const isKnown = isAllowed(name, hostNames) && !(isBrowser && LOOPBACK_ALIAS.test(name))
-    if (!isKnown && (isMonitoring ? isBrowser && path === '/metrics' : !(await needsLogin())))
+    const isKnown = isAllowed(name, hostNames) && !(isOfBrowser(header) && LOOPBACK_ALIAS.test(name))
+    const mayBePage = !isKnown && !(isMonitoring ? hasPassword(request) : await needsLogin())
+    if (mayBePage && (!isMonitoring || path === '/metrics'))
       return refusal(
         `${name} is not a known host name of this broker: use its IP address, or add the name to ` +
           `${SETTING} (--host-whitelist)`,
         cors,
       )
     const answered = await handler(request).catch(responseTo)
-    return { ...answered, headers: { ...HEADERS, ...answered.headers, ...cors } }
+    const shown = mayBePage && path === '/health/ready' ? onlyStatus(answered) : answered
+    return { ...shown, headers: { ...HEADERS, ...shown.headers, ...cors } }
   }
 }
 
-/** Returns whether a browser has sent a request. A script may change these headers, but not remove them. */
+function onlyStatus({ status, body }: HttpResponse): HttpResponse {
+  return jsonResponse(status, { status: JSON.parse(String(body)).status })
+}
+
+/** Returns whether a request looks like a browser's. Some let a script change both headers. */
 function isOfBrowser(header: HttpRequest['header']): boolean {
   // The `fetch` of Node sends a star.
   return header('user-agent')?.startsWith('Mozilla/') || (header('accept-language') ?? '*') !== '*'

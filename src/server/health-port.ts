@@ -15,6 +15,7 @@ import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/
 import { type Endpoint, httpScheme, servedHttpPort } from '../services/endpoints.ts'
 import { OPEN_SERVICES_TEXT } from '../services/http-port-texts.ts'
 import type { Config } from '../settings/load.ts'
+import { checksScraperPasswords } from './authentication.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
@@ -42,8 +43,10 @@ export function healthEndpointsOf(config: Config, port = servedHttpPort(config))
 }
 
 function openNoticeOf(config: Config, port: number): string {
-  const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
-  const { isOpen } = admissionPolicyOf({ config, settings: config }).remote
+  const { isProtected, remote } = admissionPolicyOf({ config, settings: config })
+  const { isOpen } = remote
+  const hidesNames = isProtected && !isOpen && !config.value('loggerhead.http.metrics.public')
+  const text = `health and metrics on port ${port} are open to every client that can reach it${hidesNames ? ', without the names of topics and groups' : ''}, because authorizer.class.name is not set`
   return isOpen && config.value('loggerhead.console.enable') ? `${text}. ${OPEN_SERVICES_TEXT}` : text
 }
 
@@ -62,6 +65,7 @@ export function openHealthPort(
     hostNames,
     needsLogin: async () => admissionPolicyOf(running() ?? { config, settings: config }).needsLogin,
     isMonitoringPath,
+    checksScraperPasswords: checksScraperPasswords(config),
     pagePath: '/',
   })
   const texts = { ...TEXTS, isOpen: (bound: number) => openNoticeOf(config, bound) }

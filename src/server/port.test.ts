@@ -170,12 +170,12 @@ test('a service that cannot be loaded is unavailable with HTTP and gRPC', async 
   await expect('stream' in method && method.stream({} as RpcStream)).rejects.toMatchObject({ code: 14 })
 })
 
-test('only the health and metrics that a port has are served under any name, and only for reading', async () => {
+test('only the probes that a port has are served under any name, and only for reading', async () => {
   const foreign = { host: 'a.example' }
   const plain = await open()
   for (const url of ['/health', '/metrics', '/metrics/push']) expect(await plain.ask(foreign, url)).toBe(403)
   const { ask } = await open({}, {}, [], { servesMetrics: true, healthPaths: /^\/health$/ })
-  expect([await ask(foreign, '/health?a'), await ask(foreign, '/metrics')]).toEqual([200, 203])
+  expect([await ask(foreign, '/health?a'), await ask(foreign, '/metrics')]).toEqual([200, 403])
   expect([await ask(foreign, '/health', 'POST'), await ask(foreign, '/metrics/push')]).toEqual([403, 403])
 })
 

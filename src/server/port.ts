@@ -12,6 +12,8 @@ import { hasCode } from '../base/disk.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
   type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
   type HttpServer,
   pathOf,
   type ServeOptions,
@@ -30,6 +32,7 @@ import { jsonResponse } from '../services/router.ts'
 import { bindHosts, isLoopback } from '../settings/listeners.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
 import { switchOf } from '../settings/service-switches.ts'
+import { checksScraperPasswords } from './authentication.ts'
 import type { BrokerInstance } from './broker-instance.ts'
 import { refuseCrossSite } from './cross-site.ts'
 
@@ -50,8 +53,8 @@ export interface PortContext extends Pick<ListenerTlsOptions, 'clock' | 'logger'
   readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve' | 'fitReserve'>
   /** The names that clients may have in `Host`, from `hostNamesOf`. */
   readonly hostNames: readonly string[]
-  /** Answers a request for `/metrics`. */
-  readonly metrics: HttpHandler
+  /** Answers a request for `/metrics` that has come to the port with this name. */
+  readonly metrics: (request: HttpRequest, port: string) => Promise<HttpResponse>
   readonly instance?: BrokerInstance
 }
 
@@ -89,7 +92,9 @@ export function openPort(
 ): Promise<OpenPort> {
   const { config, limiter, hostNames, metrics, instance } = context
   const serve: HttpHandler = async request =>
-    port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await load()).http(request)
+    port.servesMetrics && METRICS_PATH.test(request.url)
+      ? metrics(request, port.name)
+      : (await load()).http(request)
   // Below the name of a bucket, every path is the key of an object.
   const handler = instance && !port.hasSubdomains ? instance.identifying(serve) : serve
   const isMonitoringPath = (path: string) =>
@@ -106,6 +111,7 @@ export function openPort(
       checksOrigins: port.checksOrigins,
       needsLogin: async () => (await load()).needsLogin?.() ?? false,
       isMonitoringPath,
+      checksScraperPasswords: checksScraperPasswords(config),
       origins: setting === undefined ? undefined : { setting, allowed: config.anyValue(setting) as string[] },
     }),
     isUrgent: url => [port.healthPaths, port.heartbeatPaths].some(paths => paths?.test(pathOf(url))),

@@ -8,12 +8,13 @@
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
 import { withoutReasons } from '../base/health-check.ts'
-import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
 import { NO_BODY } from '../base/http/http-exchange.ts'
 import type { Broker } from '../broker/broker.ts'
 import { MONITORING_ONLY_FAILURE } from '../services/http-port-texts.ts'
 import { jsonResponse } from '../services/router.ts'
 import { authorizeMetrics, mayReadReasons } from './authentication.ts'
+import { hideNames } from './hidden-names.ts'
 import type { HostedService } from './hosted-service.ts'
 import { notServedText } from './port-access.ts'
 
@@ -21,16 +22,17 @@ const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Answers in every phase of the broker, also while it starts or stops. */
 export class HealthRoutes {
-  readonly #handlers = new Map<string, HttpHandler>([
+  readonly #handlers = new Map<string, (request: HttpRequest, port: string) => Promise<HttpResponse>>([
     [
       '/health/live',
       async () => jsonResponse(this.#hasFailed ? 503 : 200, { status: this.#health().status }),
     ],
     ['/health/ready', request => this.#serveReadiness(request)],
-    ['/metrics', request => this.#serveMetrics(request)],
+    ['/metrics', (request, port) => this.#serveMetrics(request, port)],
   ])
   /** Scrapes that overlap share their text, and all get it in the same turn. */
-  readonly #encodedMetrics = new WeakMap<Promise<string>, Buffer>()
+  readonly #metricsWithNames = new WeakMap<Promise<string>, Promise<Buffer>>()
+  readonly #metricsWithAliases = new WeakMap<Promise<string>, Promise<Buffer>>()
   readonly #services: readonly HostedService[]
   readonly #isOnlyForMonitoring: boolean
   #broker: Broker | undefined
@@ -58,13 +60,15 @@ export class HealthRoutes {
     })
   }
 
-  readonly serve: HttpHandler = request => this.#askService(request) ?? this.#serveOwn(request)
+  /** `port` is the one that has verified the client's certificate. */
+  readonly serve = (request: HttpRequest, port = 'http') =>
+    this.#askService(request) ?? this.#serveOwn(request, port)
 
-  async #serveOwn(request: HttpRequest): Promise<HttpResponse> {
+  async #serveOwn(request: HttpRequest, port: string): Promise<HttpResponse> {
     const path = pathOf(request.url)
     const handler = this.#handlers.get(path)
     if (!handler) return jsonResponse(404, { error: 'not found', paths: [...this.#handlers.keys()] })
-    if (request.method === 'GET' || request.method === 'HEAD') return handler(request)
+    if (request.method === 'GET' || request.method === 'HEAD') return handler(request, port)
     return jsonResponse(405, { error: `${path} supports only GET and HEAD` }, { allow: 'GET, HEAD' })
   }
 
@@ -83,12 +87,18 @@ export class HealthRoutes {
     return jsonResponse(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
   }
 
-  async #serveMetrics(request: HttpRequest): Promise<HttpResponse> {
+  async #serveMetrics(request: HttpRequest, port: string): Promise<HttpResponse> {
     if (!this.#broker) return jsonResponse(503, { error: 'the broker is starting' })
-    await authorizeMetrics(request, this.#broker.context)
-    const rendering = this.#broker.metrics()
-    const text = await rendering
-    const body = this.#encodedMetrics.getOrInsertComputed(rendering, () => Buffer.from(text))
+    const hasNames = await authorizeMetrics(request, this.#broker, port)
+    const { cluster, random, backgroundWork } = this.#broker.context
+    const encode = async (rendering: Promise<string>) => {
+      if (hasNames) return Buffer.from(await rendering)
+      // Without a key, a stranger could confirm a guessed name. All brokers have the cluster's UUID.
+      const key = cluster.clusterUuid ? Buffer.from(cluster.clusterUuid) : random.bytes(16)
+      return Buffer.from(await hideNames(await rendering, key, () => backgroundWork.yield()))
+    }
+    const encoded = hasNames ? this.#metricsWithNames : this.#metricsWithAliases
+    const body = await encoded.getOrInsertComputed(this.#broker.metrics(), encode)
     return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
   }
 

@@ -85,7 +85,7 @@ test('refuses other paths and methods', async () => {
   expect([posted.status, posted.headers.get('allow')]).toEqual([405, 'GET, HEAD'])
 })
 
-test('both ports refuse a foreign name until clients must log in, except for health and metrics', async () => {
+test('both ports refuse a foreign name until clients must log in, except for probes', async () => {
   const { served } = await start({ 'loggerhead.http.port': 0, 'loggerhead.kv.listeners': 'http://:0' })
   const [http, store] = [served.http[0]!.port, served.ports.kv![0]!.port]
   const ask = async (port: number, path: string) => {
@@ -98,7 +98,7 @@ test('both ports refuse a foreign name until clients must log in, except for hea
   }
   expect([await ask(http, '/'), await ask(store, '/kv/v1/keys/a')]).toEqual([403, 403])
   expect([await ask(http, '/metrics'), await ask(store, '/metrics?a'), await ask(store, '/health')]).toEqual([
-    200, 200, 200,
+    403, 403, 200,
   ])
   const post = (path: string, body = {}) =>
     fetch(`http://127.0.0.1:${store}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })

@@ -28,9 +28,14 @@ export async function serveHealth(query: URLSearchParams, sources: HealthSources
     const alarm = await findAlarm(sources, name => !query.getAll('exclude').includes(name))
     return alarm ? `ALARM ${alarm}` : validateHealth(sources, serializable)
   }
-  const reason = (serializable ? undefined : sources.readiness.reason) ?? (await findFault())
+  const reason = (serializable ? undefined : findLag(sources)) ?? (await findFault())
   const body = JSON.stringify({ health: String(reason === undefined), reason: reason ?? '' })
   return reason === undefined ? kvTextResponse(200, body) : kvTextResponse(503, `${body}\n`)
+}
+
+/** These probes need no login, and the broker's own reason names partitions. */
+function findLag({ readiness }: HealthSources): string | undefined {
+  return readiness.reason && 'this node has not caught up with the cluster: see /health/ready for the reason'
 }
 
 async function validateHealth(
@@ -77,7 +82,7 @@ const probes: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
     serializable_read: isReadable,
     linearizable_read: sources => validateHealth(sources, false),
     // A broker is a learner while the others fill it.
-    non_learner: async ({ readiness }) => readiness.reason,
+    non_learner: async sources => findLag(sources),
   },
 }
 
