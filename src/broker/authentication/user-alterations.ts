@@ -1,15 +1,13 @@
-/** Carries out the requests that set or delete passwords, or revoke users. They need ALTER on the cluster. */
+/** Carries out the requests that set or delete passwords, or revoke users. See `access-management`. */
 
 import {
   alterCredentials,
   type CredentialAlterations,
 } from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { AclOperation } from '../../security/acl.ts'
-import { requireClusterRight } from '../requests/access.ts'
+import { requireAccessManager } from '../requests/access-management.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import type { RequestContext } from '../requests/request-context.ts'
-import { ANONYMOUS } from '../requests/session.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 /** Returns a response with one result for each user. */
@@ -36,18 +34,12 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
   const revoked = new Set(revocations.map(({ name }) => name))
   try {
     // The response has an error for each user, and no place for one about the whole request.
-    requireClusterRight({ broker, session }, AclOperation.ALTER)
-    // Without access rules, a stranger could make himself `root` of the key-value store.
-    const { isEnabled } = cluster.metadata.storeAccess
-    if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
-      throw new KafkaError(
-        'CLUSTER_AUTHORIZATION_FAILED',
-        'authentication is enabled for the key-value store, so authenticate first',
-      )
+    requireAccessManager({ broker, session })
     const altered = await cluster.admin.changeAccess(() => {
       const { credentials } = cluster.metadata
-      // A request that has waited behind its user's deletion must not undo it.
+      // A request that has waited behind its user's deletion, or behind `auth enable`, must not undo it.
       if (credentials.isRevoked(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+      requireAccessManager({ broker, session })
       return alterCredentials(credentials, request, random)
     })
     for (const { user } of altered.filter(({ error }) => !error)) {

@@ -3,11 +3,11 @@
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { alterUsers } from '../authentication/user-alterations.ts'
 import { handler } from '../dispatch/handler.ts'
-import { mayAlterCluster } from '../requests/access.ts'
+import { mayManageAccess } from '../requests/access-management.ts'
 
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   versions: [0, 0],
-  isForController: (_, context) => mayAlterCluster(context),
+  isForController: (_, context) => mayManageAccess(context),
   notes: 'The open connections of a deleted user are closed on their next request.',
   handle: alterUsers,
 })

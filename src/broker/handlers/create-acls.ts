@@ -3,13 +3,13 @@ import { planAclCreation } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { handler } from '../dispatch/handler.ts'
-import { mayAlterCluster } from '../requests/access.ts'
+import { mayManageAccess } from '../requests/access-management.ts'
 import { changeAcls } from '../requests/acl-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createAcls = handler(CreateAcls, {
   versions: [1, 3],
-  isForController: (_, context) => mayAlterCluster(context),
+  isForController: (_, context) => mayManageAccess(context),
   notes:
     'Unknown codes return INVALID_REQUEST, whereas Kafka closes the connection or returns an internal ' +
     'error.',

@@ -2,13 +2,13 @@
 import { planAclDeletion } from '../../cluster/controller/acl-alteration.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { handler } from '../dispatch/handler.ts'
-import { mayAlterCluster } from '../requests/access.ts'
+import { mayManageAccess } from '../requests/access-management.ts'
 import { aclFilterOf, changeAcls } from '../requests/acl-requests.ts'
 import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 export const deleteAcls = handler(DeleteAcls, {
   versions: [1, 3],
-  isForController: (_, context) => mayAlterCluster(context),
+  isForController: (_, context) => mayManageAccess(context),
   notes: 'A response repeats at most 1,000 ACLs that an earlier filter has already matched.',
   async handle({ filters }, context) {
     const { broker } = context

@@ -2,12 +2,12 @@
 import { RevokeUsers } from '../../protocol/messages/revoke-users.ts'
 import { alterUsers } from '../authentication/user-alterations.ts'
 import { handler } from '../dispatch/handler.ts'
-import { mayAlterCluster } from '../requests/access.ts'
+import { mayManageAccess } from '../requests/access-management.ts'
 
 export const revokeUsers = handler(RevokeUsers, {
   versions: [0, 0],
   notes: '`loggerhead user revoke`',
-  isForController: (_, context) => mayAlterCluster(context),
+  isForController: (_, context) => mayManageAccess(context),
   handle: ({ users }, context) =>
     alterUsers({ deletions: [], upsertions: [], revocations: users.map(name => ({ name })) }, context),
 })

@@ -138,8 +138,9 @@ function isGuarded({ broker }: Pick<AccessContext, 'broker'>, topic: string): bo
  */
 function guardedOperationsOf(asking: AccessContext, topic: string): number {
   const { authorizer, cluster } = asking.broker
+  if (cluster.metadata.storeAccess.isEnabled && !isBlobLog(asking.broker, topic))
+    return isExplicitlyAllowedOnCluster(asking, AclOperation.ALTER) ? ~HARMLESS : 0
   if (authorizer) return isAllowedOnCluster(asking, AclOperation.ALTER) ? ~HARMLESS : 0
-  if (cluster.metadata.storeAccess.isEnabled && !isBlobLog(asking.broker, topic)) return 0
   const host = asking.session.clientHost.replace(/^\//, '')
   return isLoopbackIp(canonicalIp(host) ?? host) ? ~HARMLESS : ~HARMLESS & ~ONLY_LOCAL
 }
@@ -176,6 +177,13 @@ export function isGrantedOnNamedTopic(asking: AccessContext, operation: number, 
 
 export function isAllowedOnCluster(asking: AccessContext, operation: number): boolean {
   return isAllowed(asking, operation, ResourceType.CLUSTER, CLUSTER_NAME)
+}
+
+/** Returns whether an ACL or `super.users` allows an operation, and not merely the lack of any rule. */
+export function isExplicitlyAllowedOnCluster(asking: AccessContext, operation: number): boolean {
+  const attempt = { ...clientOf(asking), operation, resourceType: ResourceType.CLUSTER, name: CLUSTER_NAME }
+  const reason = asking.broker.authorizer?.explain(attempt).reason
+  return reason === 'allow' || reason === 'super-user'
 }
 
 /**

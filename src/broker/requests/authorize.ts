@@ -12,6 +12,7 @@ import type { AnyApi } from '../../protocol/schema.ts'
 import { AclOperation, CLUSTER_NAME, ResourceType } from '../../security/acl.ts'
 import { isSourceSetting } from '../../settings/tiering/source-settings.ts'
 import { isGranted, isGrantedOnCluster, mayCreateTopic } from './access.ts'
+import { mayManageAccess } from './access-management.ts'
 import { cachedResponseShape, refuseAll } from './refuse-all.ts'
 import type { AnyBody, PendingResponse, RequestContext } from './request-context.ts'
 import { mergeRefused } from './response-error.ts'
@@ -56,6 +57,8 @@ export function authorize(
     if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
     else if (operation === AclOperation.CREATE && !mayChooseShape(entry as CreatableTopic, context))
       refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
+    else if (settings === AclOperation.ALTER_CONFIGS && !mayChooseTrust(entry as ConfigChange, context))
+      refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
   }
   const serve = () =>
     refused.size === 0 ? handle(request) : serveRest(api, request, context, { list: list!, refused, handle })
@@ -92,6 +95,12 @@ function mayChooseShape({ name, configs }: CreatableTopic, context: RequestConte
     context.broker.internalTopics.find(name) !== undefined ||
     configs.some(config => isSourceSetting(config.name))
   return !isPrivileged || isGrantedOnCluster(context, AclOperation.ALTER)
+}
+
+/** With an authority of its own in the brokers' trust store, a client could join the cluster and read all. */
+function mayChooseTrust({ configs }: ConfigChange, context: RequestContext): boolean {
+  const changesTrust = configs.some(({ name }) => name.includes('ssl.truststore.'))
+  return !changesTrust || mayManageAccess(context, AclOperation.ALTER_CONFIGS)
 }
 
 /** Serves the entries of a request that are not refused, and adds the errors of the others. */
@@ -140,6 +149,10 @@ function resourceOf(right: ApiRight, entry: unknown, { broker }: RequestContext)
 interface ConfigEntry {
   readonly resourceType: number
   readonly resourceName: string
+}
+
+interface ConfigChange extends ConfigEntry {
+  readonly configs: readonly { readonly name: string }[]
 }
 
 function configuredBy({ resourceType, resourceName: name }: ConfigEntry): Resource {
