@@ -87,12 +87,18 @@ export class BrokerDeclaration implements DeclaredAccess, DeclaredTopics {
     )
   }
 
+  get knownUsers(): DeclaredAccess['knownUsers'] {
+    return this.declaration.users.flatMap(({ name, password }) =>
+      typeof password === 'string' ? [[name, password] as const] : [],
+    )
+  }
+
   readAccess(): ReturnType<DeclaredAccess['readAccess']> {
     const { users, acls } = this.declaration
     const missing = users.flatMap(({ password }) => (typeof password === 'string' ? [] : password))
     if (missing.length > 0) throw new DeclarationError(missing)
     return {
-      users: users.map(({ name, password }) => [name, password as string]),
+      users: this.knownUsers,
       acls: acls.map(({ acl }) => acl),
     }
   }

@@ -5,8 +5,9 @@
 import { urlPath } from '../base/http/url-path.ts'
 import { findAcls } from '../client/admin/acls.ts'
 import { describeConfigs } from '../client/admin/configs.ts'
+import { comparePassword, type PasswordComparison } from '../client/admin/password-comparison.ts'
 import { findQuotas } from '../client/admin/quotas.ts'
-import { listUsers } from '../client/admin/users.ts'
+import { type DescribedUser, listUsers } from '../client/admin/users.ts'
 import type { KnownTopic } from '../client/cluster-view.ts'
 import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
@@ -14,7 +15,13 @@ import { isTemporary } from '../client/retry.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { AclOperation, AclPermission, PatternType, ResourceType } from '../security/acl.ts'
 import { aclKey } from '../security/acls.ts'
-import { type Declaration, type DeclaredResource, type DeclaredSubject, entityName } from './declaration.ts'
+import {
+  type Declaration,
+  type DeclaredResource,
+  type DeclaredSubject,
+  type DeclaredUser,
+  entityName,
+} from './declaration.ts'
 import type { ClusterState, PresentSettings, PresentSubject, PresentTopic } from './plan.ts'
 import { ApplyRefusedError } from './problems.ts'
 import { type RegistryApi, RegistryConfig, registryStatusOf } from './schemas/registry-api.ts'
@@ -65,11 +72,13 @@ export async function readClusterState(target: ApplyTarget, declaration: Declara
     await listIfDeclared(acls, 'ACLs', () => findAcls(client, [ALL_ACLS])),
     await listIfDeclared(quotas, 'quotas', () => findQuotas(client, [])),
   ]
+  const described = new Map(allUsers.map(user => [user.name, user]))
+  const presentUsers = users.filter(({ name }) => described.has(name))
   return {
     topics: await readEach(present, 'topic', topic => readTopic(client, topic, byName.get(topic.name)!)),
     groups: await readEach(groups, 'group', group => readSettings(client, 'group', group)),
     subjects: await readEach(subjects, 'subject', async one => readSubject(await target.registry(), one)),
-    users: new Map(allUsers.map(({ name, mechanisms }) => [name, mechanisms])),
+    users: await readEach(presentUsers, 'user', user => readUser(client, user, described.get(user.name)!)),
     acls: new Set(allAcls.map(aclKey)),
     quotas: new Map(allQuotas.map(({ entity, values }) => [entityName(entity), values])),
   }
@@ -134,6 +143,15 @@ async function readSettings(
 ): Promise<PresentSettings> {
   const values = config.size === 0 ? [] : await client.retry(() => describeConfigs(client, { type, name }))
   return new Map(values.map(one => [one.name, { value: one.value, isOwn: one.source === type }]))
+}
+
+async function readUser(
+  client: KafkaClient,
+  { password }: DeclaredUser,
+  user: DescribedUser,
+): Promise<PasswordComparison> {
+  if (typeof password === 'string') return comparePassword(client, user, password)
+  return new Map(user.mechanisms.map(mechanism => [mechanism, undefined]))
 }
 
 async function readSubject(registry: RegistryApi, subject: DeclaredSubject): Promise<PresentSubject> {

@@ -46,7 +46,7 @@ export interface DeclaredSubject {
 export interface DeclaredUser {
   readonly name: string
   readonly place: string
-  /** The password, or why it cannot be read. That only matters if the user must be created. */
+  /** The password, or why it cannot be read. That is an error only if the user must be created. */
   readonly password: string | DeclarationProblem
 }
 

@@ -107,6 +107,7 @@ async function send(target: ApplyTarget, batch: ApplyStep[], validateOnly: boole
     case 'set-quotas':
       return [await alterQuotas(client, step.quota.entity, step.quota.values, options)]
     case 'create-user':
+    case 'replace-password':
       if (typeof step.password !== 'string') return [new Error(step.password.message)]
       if (validateOnly) return requireAlterCluster(client)
       return [await setPassword(client, name, step.password, client.random, step.mechanisms)]

@@ -2,10 +2,13 @@
  * Decides which steps bring a cluster to its declaration. Pure.
  *
  * Invariants:
- * - No step deletes anything, resets a setting that is not declared, or changes a password.
- * - After all steps, the next plan is empty. So an interrupted run can simply be repeated.
+ * - No step deletes anything, or resets a setting that is not declared.
+ * - After all steps, the next plan is empty, unless it overwrites secrets. So an interrupted run can simply be
+ *   repeated.
+ * - A secret that cannot be compared never counts as equal: it is overwritten, or listed as `uncompared`.
  * - ACLs come last, because they may take rights from the caller.
  */
+import type { PasswordComparison } from '../client/admin/password-comparison.ts'
 import type { AdminNewTopic } from '../client/topics.ts'
 import { type Acl, aclText } from '../security/acl.ts'
 import { aclKey } from '../security/acls.ts'
@@ -29,8 +32,8 @@ export interface ClusterState {
   readonly topics: ReadonlyMap<string, PresentTopic>
   readonly groups: ReadonlyMap<string, PresentSettings>
   readonly subjects: ReadonlyMap<string, PresentSubject>
-  /** The mechanisms for which each user has a password. */
-  readonly users: ReadonlyMap<string, readonly number[]>
+  /** The mechanisms for which each user has a password, and whether it is the declared one. */
+  readonly users: ReadonlyMap<string, PasswordComparison>
   /** By `aclKey`. */
   readonly acls: ReadonlySet<string>
   /** By `entityName`. */
@@ -60,7 +63,11 @@ type StepAction =
   | { action: 'configure'; kind: ConfigurableKind; values: Map<string, string>; declared: DeclaredResource }
   | { action: 'set-compatibility'; level: string }
   | { action: 'register-schema'; subject: DeclaredSubject }
-  | { action: 'create-user'; password: DeclaredUser['password']; mechanisms: readonly number[] }
+  | {
+      action: 'create-user' | 'replace-password'
+      password: DeclaredUser['password']
+      mechanisms: readonly number[]
+    }
   | { action: 'set-quotas'; quota: DeclaredQuota }
   | { action: 'create-acl'; acl: Acl }
 
@@ -81,9 +88,12 @@ export interface ApplyPlan {
   readonly conflicts: readonly DeclarationProblem[]
   /** What matches the declaration, but may not be what its author expects. */
   readonly warnings: readonly DeclarationProblem[]
+  /** The secrets that may differ, and that no step sets. */
+  readonly uncompared: readonly DeclarationProblem[]
 }
 
-export function planChanges(declaration: Declaration, state: ClusterState): ApplyPlan {
+/** With `overwrites`, the steps also set the secrets that cannot be compared. */
+export function planChanges(declaration: Declaration, state: ClusterState, overwrites = false): ApplyPlan {
   const { topics, groups, subjects, users, quotas, acls } = declaration
   const present = topics.flatMap(topic => {
     const found = state.topics.get(topic.name)
@@ -92,10 +102,10 @@ export function planChanges(declaration: Declaration, state: ClusterState): Appl
   const steps = [
     ...topics.filter(({ name }) => !state.topics.has(name)).map(creationOf),
     ...present.flatMap(([topic, found]) => growthOf(topic, found)),
-    ...present.flatMap(([topic, found]) => configurationOf('topic', topic, found.config)),
-    ...groups.flatMap(group => configurationOf('group', group, state.groups.get(group.name)!)),
+    ...present.flatMap(([topic, found]) => configurationOf('topic', topic, found.config, overwrites)),
+    ...groups.flatMap(group => configurationOf('group', group, state.groups.get(group.name)!, overwrites)),
     ...subjects.flatMap(subject => registrationOf(subject, state.subjects.get(subject.name)!)),
-    ...users.flatMap(user => userCreationOf(user, state.users.get(user.name))),
+    ...users.flatMap(user => passwordChangeOf(user, state.users.get(user.name), overwrites)),
     ...quotas.flatMap(quota => quotaChangeOf(quota, state.quotas.get(entityName(quota.entity)))),
     ...acls
       .filter(({ acl }) => !state.acls.has(aclKey(acl)))
@@ -111,7 +121,47 @@ export function planChanges(declaration: Declaration, state: ClusterState): Appl
     ),
   ]
   const warnings = subjects.flatMap(subject => warningsOf(subject, state.subjects.get(subject.name)!))
-  return { steps, conflicts, warnings }
+  const uncompared = [
+    ...users.flatMap(user => uncomparedPasswordOf(user, state.users.get(user.name), overwrites)),
+    ...(overwrites ? [] : present).flatMap(([topic, found]) => uncomparedSettingsOf(topic, found.config)),
+    ...(overwrites ? [] : groups).flatMap(group =>
+      uncomparedSettingsOf(group, state.groups.get(group.name)!),
+    ),
+  ]
+  return { steps, conflicts, warnings, uncompared }
+}
+
+const OVERWRITE_ADVICE = 'apply --yes sets it'
+
+function uncomparedPasswordOf(
+  { name, place, password }: DeclaredUser,
+  present: PasswordComparison | undefined,
+  overwrites: boolean,
+): DeclarationProblem[] {
+  if (!present || isSamePassword(present) !== undefined) return []
+  if (typeof password !== 'string') return [{ ...password, message: `not compared: ${password.message}` }]
+  const reason = `the password of user ${name} can only be checked on a listener with SCRAM`
+  return overwrites ? [] : [{ place, message: `not compared: ${reason}; ${OVERWRITE_ADVICE}` }]
+}
+
+function uncomparedSettingsOf({ name, config }: DeclaredResource, present: PresentSettings) {
+  return [...config]
+    .filter(([setting]) => isHidden(present, setting))
+    .map(([setting, { place }]) => ({
+      place,
+      message: `not compared: the brokers hide ${setting} of ${name}; ${OVERWRITE_ADVICE}`,
+    }))
+}
+
+function isHidden(present: PresentSettings, setting: string): boolean {
+  const found = present.get(setting)
+  return found?.isOwn === true && found.value === null
+}
+
+/** A listener may offer only one of a user's mechanisms. Then that one speaks for both. */
+function isSamePassword(present: PasswordComparison): boolean | undefined {
+  const known = [...present.values()].filter(isSame => isSame !== undefined)
+  return known.length === 0 ? undefined : !known.includes(false)
 }
 
 /** A registry never gives a known schema a new version, so reverting a file does not revert its subject. */
@@ -167,19 +217,26 @@ function conflictsOf({ name, partitions, replicas }: DeclaredTopic, present: Pre
 }
 
 /** A value that only equals the default is set too, so that it no longer depends on the brokers' settings. */
-function configurationOf(kind: ConfigurableKind, declared: DeclaredResource, present: PresentSettings) {
+function configurationOf(
+  kind: ConfigurableKind,
+  declared: DeclaredResource,
+  present: PresentSettings,
+  overwrites: boolean,
+) {
   const { name, config } = declared
   const before = (setting: string) => present.get(setting)?.value ?? undefined
   const after = (setting: string) => config.get(setting)?.value ?? before(setting)
   const values = new Map(
     [...configTextsOf(declared)].filter(([setting, value]) => {
       const found = present.get(setting)
-      return !found?.isOwn || !isSameValue(kind, setting, found.value ?? value, value)
+      if (!found?.isOwn) return true
+      return found.value === null ? overwrites : !isSameValue(kind, setting, found.value, value)
     }),
   )
   const [first] = values.keys()
   if (first === undefined) return []
   const changes = Array.from(values, ([setting, value]) => {
+    if (isHidden(present, setting)) return `${setting} (hidden)`
     const origin = present.get(setting)?.isOwn ? '' : ' (default)'
     return `${setting} ${before(setting) || 'none'}${origin} → ${value}`
   })
@@ -212,11 +269,27 @@ function registrationOf(subject: DeclaredSubject, present: PresentSubject): Appl
 }
 
 /** Each mechanism takes a request, so an interrupted run can leave a user with only the first one. */
-function userCreationOf({ name, place, password }: DeclaredUser, present?: readonly number[]): ApplyStep[] {
-  if (present?.includes(ScramMechanism.SHA_512)) return []
-  const mechanisms = present ? [ScramMechanism.SHA_512] : [ScramMechanism.SHA_256, ScramMechanism.SHA_512]
-  const description = present ? `add a password for SCRAM-SHA-512 to user ${name}` : `create user ${name}`
-  return [{ action: 'create-user', password, mechanisms, name, place, description, isCreation: !present }]
+function passwordChangeOf(
+  { name, place, password }: DeclaredUser,
+  present: PasswordComparison | undefined,
+  overwrites: boolean,
+): ApplyStep[] {
+  const both: number[] = [ScramMechanism.SHA_256, ScramMechanism.SHA_512]
+  const common = { password, name, place, isCreation: !present }
+  if (!present)
+    return [{ action: 'create-user', mechanisms: both, description: `create user ${name}`, ...common }]
+  const isSame = isSamePassword(present)
+  if (isSame === false || (isSame === undefined && overwrites && typeof password === 'string')) {
+    // A mechanism that is known to differ comes last, so that the next run notices an interruption.
+    const differs = (mechanism: number) => Number(present.get(mechanism) === false)
+    const mechanisms = both.sort((a, b) => differs(a) - differs(b))
+    const description = `replace the password of user ${name}${isSame === false ? '' : ': it cannot be compared'}`
+    const risks = ['clients with the old password can no longer log in']
+    return [{ action: 'replace-password', mechanisms, description, risks, ...common }]
+  }
+  if (present.has(ScramMechanism.SHA_512)) return []
+  const description = `add a password for SCRAM-SHA-512 to user ${name}`
+  return [{ action: 'create-user', mechanisms: [ScramMechanism.SHA_512], description, ...common }]
 }
 
 function quotaChangeOf(quota: DeclaredQuota, present: ReadonlyMap<string, number> | undefined): ApplyStep[] {

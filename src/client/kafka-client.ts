@@ -143,6 +143,22 @@ export class KafkaClient {
     throw failure
   }
 
+  /** Returns whether a broker accepts another login, or undefined if this listener lacks its mechanism. */
+  async acceptsLogin(login: ClientLogin): Promise<boolean | undefined> {
+    if (!this.#login) return undefined
+    const other = new KafkaClient({ ...this.#options, bootstrap: [(await this.toAny()).address], login })
+    try {
+      await other.toAny()
+      return true
+    } catch (error) {
+      if (error instanceof MechanismError) return undefined
+      if (error instanceof KafkaError && error.error === 'SASL_AUTHENTICATION_FAILED') return false
+      throw error
+    } finally {
+      await other.close()
+    }
+  }
+
   /** Throws if `route` refuses the client, as it does for a service's client whose user was deleted. */
   requireLogin(): void {
     this.#options.route?.(undefined)

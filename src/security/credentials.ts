@@ -168,6 +168,11 @@ export function credentialFrom(
   }
 }
 
+/** Returns what tells two credentials apart. With the stored key itself, an eavesdropper could log in. */
+export function fingerprintOf({ storedKey }: ScramCredential): Buffer {
+  return hash('sha256', storedKey)
+}
+
 /** Returns whether a password fits a credential. Takes equally long in both cases. See `hashPassword`. */
 export async function isPasswordOf(
   credential: ScramCredential,

@@ -1,6 +1,6 @@
 /**
- * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts ignore the
- * setting, so that a deleted user does not return. The same goes for the users and ACLs that a file declares,
+ * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts only compare
+ * the passwords, so that a deleted user does not return. The same goes for the users and ACLs that a file declares,
  * which also require that the cluster has no ACL and no topic.
  *
  * Invariant: the controller creates all of them in one batch, and only if no password was ever stored. So a
@@ -19,7 +19,7 @@ import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-sc
 import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
 import { arrayOf, int8, string } from '../../protocol/schema.ts'
 import { type Acl, aclText } from '../../security/acl.ts'
-import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
+import { isPasswordOf, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { hasSasl } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 import { offeredMechanisms } from '../../settings/login-settings.ts'
@@ -29,6 +29,8 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 
 /** The users and ACLs of a file for `apply`. */
 export interface DeclaredAccess {
+  /** The users whose passwords can be read. */
+  readonly knownUsers: readonly ConfiguredUser[]
   /** Only called in a new cluster, so later starts need no passwords. If it throws, the start fails. */
   readAccess(): { readonly users: readonly ConfiguredUser[]; readonly acls: readonly Acl[] }
 }
@@ -73,8 +75,9 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
   leaders.handleAsController(bootstrapMethod, request =>
     admin.changeAccess(() => planBootstrap(metadata, request, random)),
   )
-  if (metadata.credentials.hasBeenUsed) return
   const configured = bootstrapUsersOf(config)
+  if (metadata.credentials.hasBeenUsed)
+    return warnOfOtherPasswords(broker, new Map([...(declared?.knownUsers ?? []), ...configured]))
   const { users = [], acls = [] } = (isNewCluster(metadata) && declared?.readAccess()) || {}
   const others = users.filter(([name]) => !configured.some(([one]) => one === name))
   if (configured.length + others.length === 0) warnOfMissingUsers(broker)
@@ -102,6 +105,24 @@ export async function createBootstrapUsers(broker: BrokerCore, declared?: Declar
       'could not create the users in loggerhead.users',
     )
   }
+}
+
+/**
+ * A start cannot tell a new password from an outdated setting. If it replaced the stored one, a restart could
+ * bring back a password that was changed because it had leaked.
+ */
+async function warnOfOtherPasswords({ cluster, logger }: BrokerCore, wanted: ReadonlyMap<string, string>) {
+  const differing = Array.from(wanted, async ([user, password]) => {
+    const stored = [...(cluster.metadata.credentials.credentialsOf(user) ?? [])]
+    const fits = await Promise.all(stored.map(([mechanism, one]) => isPasswordOf(one, mechanism, password)))
+    return fits.includes(false) ? [user] : []
+  })
+  const users = (await Promise.all(differing)).flat()
+  if (users.length === 0) return
+  logger.warn(
+    { event: 'first-users', users },
+    `the stored passwords of ${users.join(', ')} differ from the configured ones, and remain valid: to replace them, run loggerhead apply --yes or loggerhead user create NAME --replace`,
+  )
 }
 
 /** Warns of the listeners whose clients need a stored password, although there is none. */

@@ -64,23 +64,38 @@ test('creates all that a file declares, and then finds no difference', { tags: '
 
   expect(await apply(EVERYTHING)).toEqual({ code: 0, lines: steps.map(step => `done: ${step}`), notes: [] })
   expect(broker.topic('007')?.config).toMatchObject({ 'min.cleanable.dirty.ratio': '0.5' })
-  delete env.APP_PASSWORD
-  for (const flags of [['--check'], []])
+  for (const flags of [['--check'], [], ['--yes']])
     expect(await apply(EVERYTHING, ...flags)).toEqual({
       code: 0,
       lines: ['the cluster matches the file'],
       notes: [],
     })
+  delete env.APP_PASSWORD
+  expect(await apply(EVERYTHING, '--check')).toEqual({
+    code: 0,
+    lines: ['no differences found, but some secrets were not compared'],
+    notes: [expect.stringContaining('set the environment variable APP_PASSWORD')],
+  })
 })
 
-test('finishes a user whose creation was interrupted, and changes no password', async () => {
-  const { broker, apply } = await start()
+test('finishes a user whose creation was interrupted, and replaces a changed password with consent', async () => {
+  const { broker, env, apply } = await start()
   const client = new KafkaClient({ bootstrap: broker.listeners, world: nodeWorld() })
   await setPassword(client, 'half', 'hunter2', client.random, [ScramMechanism.SHA_256])
   await setPassword(client, 'whole', 'another', client.random).finally(() => client.close())
   const file = 'users: { half: &user { password: { env: APP_PASSWORD } }, whole: *user }'
-  expect((await apply(file)).lines).toEqual(['done: add a password for SCRAM-SHA-512 to user half'])
-  expect((await apply(file, '--check')).code).toBe(0)
+  expect([(await apply(file, '--check')).code, (await apply(file)).code]).toEqual([3, 1])
+  expect((await apply(file, '--yes')).lines).toEqual([
+    'done: add a password for SCRAM-SHA-512 to user half',
+    'done: replace the password of user whole',
+  ])
+  expect(await apply(file, '--check')).toEqual({
+    code: 0,
+    lines: ['the cluster matches the file'],
+    notes: [],
+  })
+  env.APP_PASSWORD = 'another'
+  expect((await apply(file, '--check')).lines).toContain('to do: replace the password of user whole')
 })
 
 test('leaves alone what the file does not declare', async () => {

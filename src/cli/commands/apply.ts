@@ -28,6 +28,7 @@ interface ApplyReport {
   steps: readonly ApplyStep[]
   readonly done: Set<ApplyStep>
   problems: readonly DeclarationProblem[]
+  uncompared: readonly DeclarationProblem[]
 }
 
 /** A script can tell a difference from a failure (1) and from an invalid file (2). */
@@ -65,7 +66,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--check', `exit with ${EXIT_DIFFERENT} if the cluster differs from the file; changes nothing`)
     .option(
       '--yes',
-      'allow adding partitions, shortening retention and changing the cleanup policy without confirmation',
+      'allow replacing passwords, adding partitions, shortening retention and changing the cleanup policy without confirmation',
     )
     .addHelpText('after', examples)
   withUrlOption(withClusterFlags(command), REGISTRY).action((file: string, options: ApplyOptions) =>
@@ -80,7 +81,7 @@ async function apply(run: CommandRun<ApplyOptions>, file: string): Promise<void>
   const declaration = await (file === '-'
     ? loadDeclarationText(await readText(terminal, file), '<stdin>', inputs)
     : loadDeclarationFile(file, inputs))
-  const report: ApplyReport = { steps: [], done: new Set(), problems: [] }
+  const report: ApplyReport = { steps: [], done: new Set(), problems: [], uncompared: [] }
   let registry: ReturnType<typeof connectRegistry> | undefined
   const connect = () => (registry ??= connectRegistry(options, terminal))
   try {
@@ -110,9 +111,15 @@ async function reconcile(
       import('../../apply/plan.ts'),
       import('../../apply/execute.ts'),
     ])
-  const { steps, conflicts, warnings } = planChanges(declaration, await readClusterState(target, declaration))
+  const state = await readClusterState(target, declaration)
+  const { steps, conflicts, warnings, uncompared } = planChanges(
+    declaration,
+    state,
+    options.yes && !options.check,
+  )
   report.steps = steps
-  for (const warning of warnings) terminal.note(problemText(warning))
+  report.uncompared = uncompared
+  for (const warning of [...warnings, ...uncompared]) terminal.note(problemText(warning))
   // Validation needs the rights to change things, and the passwords. A check for drift needs neither.
   if (options.check) {
     report.problems = conflicts
@@ -131,7 +138,10 @@ async function reconcile(
   }
 }
 
-async function printReport(run: CommandRun<ApplyOptions>, { steps, done, problems }: ApplyReport) {
+async function printReport(
+  run: CommandRun<ApplyOptions>,
+  { steps, done, problems, uncompared }: ApplyReport,
+) {
   const { terminal, options } = run
   const json = {
     steps: steps.map(step => {
@@ -139,10 +149,15 @@ async function printReport(run: CommandRun<ApplyOptions>, { steps, done, problem
       return { action, name, description, place, risks, done: done.has(step) }
     }),
     problems,
+    ...(uncompared.length > 0 && { uncompared }),
   }
   await printResult(run, json, () =>
     steps.length + problems.length === 0
-      ? ['the cluster matches the file']
+      ? [
+          uncompared.length > 0
+            ? 'no differences found, but some secrets were not compared'
+            : 'the cluster matches the file',
+        ]
       : steps.flatMap(step => (done.has(step) ? `done: ${step.description}` : linesOf(step, 'to do'))),
   )
   for (const problem of problems) terminal.note(problemText(problem))

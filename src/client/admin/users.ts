@@ -18,7 +18,7 @@ export interface DescribedUser {
   readonly mechanisms: readonly number[]
 }
 
-export function mechanismName(mechanism: number): string {
+export function mechanismName(mechanism: number): 'SCRAM-SHA-256' | 'SCRAM-SHA-512' {
   return mechanism === ScramMechanism.SHA_256 ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512'
 }
 
