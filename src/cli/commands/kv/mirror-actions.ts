@@ -8,7 +8,11 @@ import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { CommandRun } from '../../terminal.ts'
 
-export type MirrorOptions = ClusterFlags & { readonly prefix?: string; readonly topic?: string }
+export type MirrorOptions = ClusterFlags & {
+  readonly prefix?: string
+  readonly topic?: string
+  readonly public?: boolean
+}
 export type MirrorVerb = keyof typeof ACTIONS
 /** Returns the result as JSON and as text. */
 type Action = (bus: ApiClient, path: string, options: MirrorOptions) => Promise<[object, string[]]>
@@ -24,8 +28,8 @@ export async function runMirrorAction(
   else await printResult(run, result, () => lines)
 }
 
-const create: Action = async (bus, path, { prefix, topic }) => {
-  const mirror = await bus.read(DescribedMirror, 'PUT', path, { prefix, topic })
+const create: Action = async (bus, path, { prefix, topic, public: isPublic }) => {
+  const mirror = await bus.read(DescribedMirror, 'PUT', path, { prefix, topic, public: isPublic })
   return [mirror, [`mirror ${mirror.name} copies the prefix ${JSON.stringify(prefix)} to the topic ${topic}`]]
 }
 

@@ -31,7 +31,8 @@ export function addMirrorCommands(kv: Command, terminal: Terminal): void {
   add(
     named('create', 'start a mirror, and create its topic if necessary')
       .requiredOption('--prefix <prefix>', 'the key prefix')
-      .requiredOption('--topic <topic>', 'the compacted topic'),
+      .requiredOption('--topic <topic>', 'the compacted topic')
+      .option('--public', 'copy keys that roles protect even if every Kafka client can read the topic'),
     'create',
   )
   add(mirror.command('list').description('list the mirrors'), 'list')

@@ -18,6 +18,12 @@ export const MirrorRequest = v.strictObject({
     v.description('Key prefix to mirror. If empty, all keys are mirrored.'),
   ),
   topic: topicName,
+  public: v.optional(
+    v.pipe(
+      v.boolean(),
+      v.description('Allows copying keys that roles protect into a topic that every Kafka client can read.'),
+    ),
+  ),
 })
 
 const MirrorStatus = v.object({

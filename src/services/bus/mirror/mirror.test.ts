@@ -335,16 +335,17 @@ test('a mirror reads only what its creator may read in the store, and stops when
       { login: { isEnabled: true } },
     ])
       await accounts.change(command, undefined)
-    const tryWith = async (password: string, prefix: string) =>
+    const tryWith = async (password: string, prefix: string, isPublic = true) =>
       (
         await fixture.fetch(
           `PUT ${PATH}`,
-          { ...MIRROR, prefix },
+          { ...MIRROR, prefix, public: isPublic },
           { authorization: basicLogin('ann', password) },
         )
       ).json
     expect((await tryWith('wrong', 'app/')).error).toBe('STORE_LOGIN_REQUIRED')
     expect((await tryWith('secret', 'app')).error).toBe('PERMISSION_DENIED')
+    expect((await tryWith('secret', 'app/', false)).error).toBe('TOPIC_IS_PUBLIC')
     await put(store, 'app/public')
     await tryWith('secret', 'app/')
     await reach(fixture, store.revision)

@@ -63,4 +63,16 @@ export function requireMirrorRights(
     const message = `in the key-value store, ${storeUser} needs a role with read permission on the whole prefix`
     throw apiError(403, 'PERMISSION_DENIED', message)
   }
+  // Without ACLs, the topic would show everybody what the store's roles protect.
+  const { access, sharesKeys } = authorizer.accounts
+  const everybody = { user: '*', host: principal.host }
+  if (
+    access.isEnabled &&
+    sharesKeys &&
+    !mirror.public &&
+    auth.allows(everybody, onTopic(topic, AclOperation.READ))
+  ) {
+    const message = `the key-value store's roles protect these keys, but every Kafka client can read ${topic}: restrict it with ACLs, or create the mirror with --public ("public": true)`
+    throw apiError(403, 'TOPIC_IS_PUBLIC', message)
+  }
 }
