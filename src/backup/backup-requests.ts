@@ -45,7 +45,7 @@ const POLL_MS = 100
 
 export class BackupRequests {
   /** Set once the broker has it. */
-  store: Pick<LazyKvNode, 'open'> | undefined
+  store: Pick<LazyKvNode, 'open' | 'node'> | undefined
   /** Lets this broker take part in the cuts of all brokers of its cluster. */
   readonly #pauses: AppendPauses
   readonly #options: BackupRequestsOptions
@@ -131,7 +131,10 @@ export class BackupRequests {
       await file.write(position, [blob])
       position += blob.length
     }
-    await sendSnapshot(await this.store!.open(), { term: 1, send: write }).finally(() => file.close())
+    const { accounts } = (await this.store!.node()).authorizer
+    await sendSnapshot(await this.store!.open(), { term: 1, accounts, send: write }).finally(() =>
+      file.close(),
+    )
   }
 
   async #takeCut(pinned: Set<PartitionLog>): Promise<ConsistentCut> {

@@ -43,8 +43,8 @@ export class ClusterSnapshotter {
   readonly #random: Random
   readonly #closing = new AbortController()
   #dueAt = 0
-  /** The revision of the key-value store that this broker has written last. */
-  #kvRevision = -1
+  /** The version of the key-value store, with its users and roles, that this broker has written last. */
+  #kvVersion = ''
   /** The attempts that have failed in a row, and the error of the last one. */
   #failed: { count: number; problem: string } | undefined
   /** What did not fit into the last snapshot. */
@@ -129,10 +129,12 @@ export class ClusterSnapshotter {
     const { config, cluster, store: keys } = this.#options.broker
     if (!config.value('loggerhead.remote.copy.secrets.enable') || !cluster.metadata.findTopic(KV_TOPIC))
       return
-    const replica = await (await keys.node()).open()
+    const node = await keys.node()
+    const { accounts } = node.authorizer
+    const replica = await node.open()
     await replica.store.whenCurrent()
-    const { revision } = replica.store
-    if (revision === this.#kvRevision) return
+    const version = `${replica.store.revision} ${accounts.access.changes} ${cluster.metadata.credentials.changes}`
+    if (version === this.#kvVersion) return
     const own = await this.#listOwn(store)
     const name = `${this.#nameAfter(own)}.kv`
     const { sendSnapshot } = await import('../kv/backup/send-snapshot.ts')
@@ -147,10 +149,10 @@ export class ClusterSnapshotter {
       blobs.push(blob)
       bytes += blob.length
     }
-    await sendSnapshot(replica.store, { term: replica.term, signal: this.#closing.signal, send })
+    await sendSnapshot(replica.store, { term: replica.term, accounts, signal: this.#closing.signal, send })
     await putPart()
     await store.put(name, [])
-    this.#kvRevision = revision
+    this.#kvVersion = version
   }
 
   async #listOwn(store: ObjectStore): Promise<SnapshotObject[]> {

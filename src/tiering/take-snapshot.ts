@@ -253,9 +253,9 @@ function addAccess(snapshot: ClusterSnapshot, { cluster, config }: TieringContex
   const { credentials, acls, storeAccess, certificates } = cluster.metadata
   if (certificates.has('authority'))
     snapshot.leftOut.push("the cluster's certificate authority: clients must trust the new cluster's CA")
-  if (storeAccess.isEnabled)
-    snapshot.leftOut.push("the key-value store's roles, and its requirement to authenticate")
   if (!config.value('loggerhead.remote.copy.secrets.enable')) {
+    if (storeAccess.isEnabled)
+      snapshot.leftOut.push("the key-value store's roles, and its requirement to authenticate")
     if (credentials.count + acls.count > 0)
       snapshot.leftOut.push('users and ACLs, because loggerhead.remote.copy.secrets.enable was false')
     return

@@ -103,6 +103,71 @@ test('fills the store of a running broker, and ends its watches', async () => {
   }
 }, 60_000)
 
+/** Runs `loggerhead kv`, and returns its output, or else its error. */
+const kvAt =
+  ({ kvUrl }: { kvUrl: string }) =>
+  async (words: string, login?: string) => {
+    const user = login ? ['--user', login] : []
+    const { code, lines, notes } = await runCommand([
+      'kv',
+      ...words.split(' '),
+      '--endpoints',
+      kvUrl,
+      ...user,
+    ])
+    return (code === 0 ? lines : notes).join('\n')
+  }
+
+test('protected keys stay protected, with their users, passwords and roles', async () => {
+  await using source = await createBroker({ kv: true })
+  await using target = await createBroker({ kv: true })
+  const [from, to, file] = [kvAt(source), kvAt(target), join(folder, 'protected.db')]
+  for (const words of [
+    ...['put app/a 1', 'put secret 2', 'user add root:r', 'user add ann:a', 'role add app'],
+    ...['role grant-permission app read app/ --prefix', 'user grant-role ann app', 'auth enable'],
+  ])
+    await from(words)
+  await from(`snapshot save ${file}`, 'root:r')
+
+  await target.kv.put('earlier', '1')
+  expect(await to(`restore ${file}`)).toContain('not empty')
+  expect(await to('get earlier')).toBe('earlier\n1')
+  expect(await to(`restore ${file} --replace`)).toContain('users and roles were restored')
+  expect(await to('get secret')).toContain('user name is empty')
+  expect(await to('get secret', 'ann:a')).toContain('permission denied')
+  expect([await to('get app/a', 'ann:a'), await to('get secret', 'root:r')]).toEqual([
+    'app/a\n1',
+    'secret\n2',
+  ])
+
+  await to('user revoke-role ann app', 'root:r')
+  expect(await to(`restore ${file} --replace`, 'root:r')).toContain('keeps its own users and roles')
+  expect(await to('get app/a', 'ann:a')).toContain('permission denied')
+
+  const dataDir = join(folder, 'protected')
+  expect((await runCommand(['kv', 'restore', file, '--data', dataDir])).code).toBe(0)
+  await using stopped = await createBroker({ kv: true, dataDir })
+  expect(await kvAt(stopped)('get secret')).toContain('user name is empty')
+}, 60_000)
+
+test("etcd's protected keys need a new password for root, and its other users get theirs afterwards", async () => {
+  // etcd 3.4 has written this file. `ann` may read `app/`, and `cert` has no password.
+  const packed = readFileSync(new URL('../../kv/backup/testdata/etcd-auth-snapshot.db.gz', import.meta.url))
+  const file = join(folder, 'etcd-auth.db')
+  await writeFile(file, gunzipSync(packed))
+  await using broker = await createBroker({ kv: true })
+  const kv = kvAt(broker)
+  expect(await kv(`restore ${file}`)).toContain('loggerhead kv user add root')
+  expect([await kv('get secret'), await kv('user list')]).toEqual(['', ''])
+  await kv('user add root:new')
+  expect(await kv(`restore ${file}`)).toContain('set a password for ann:')
+  expect(await kv('get secret')).toContain('user name is empty')
+  const passwd = ['kv', 'user', 'passwd', 'ann', '--interactive=false', '--user', 'root:new']
+  await runCommand([...passwd, '--endpoints', broker.kvUrl], { input: 'fresh\n' })
+  expect(await kv('get app/a', 'ann:fresh')).toBe('app/a\n1')
+  expect(await kv('get secret', 'ann:fresh')).toContain('permission denied')
+}, 60_000)
+
 test('says what to do for an etcd, which cannot be filled while it runs', async () => {
   const etcd = createServer((_, { stream }) => {
     const headers = {

@@ -7,6 +7,7 @@
 import { Command } from 'commander'
 import { CorruptionError, type File } from '../../base/disk.ts'
 import type { World } from '../../base/world.ts'
+import type { RestoredAccess, SavedAccess } from '../../kv/access/saved-access.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
 import { KvError } from '../../kv/errors.ts'
 import type { NewKvCommand } from '../../kv/machine/command.ts'
@@ -32,10 +33,26 @@ interface RestoreOptions extends ConfigOptions, ClusterFlags, RootOptions {
   skipHashCheck?: boolean
 }
 
+/** The store that is filled. */
+interface RestoreTarget {
+  propose(command: NewKvCommand): Promise<unknown>
+  protect(access: SavedAccess): Promise<RestoredAccess>
+}
+
+interface RestoreOutcome {
+  readonly revision: number
+  readonly leases: number
+  /** Undefined if the keys of the snapshot were not protected. */
+  readonly access: RestoredAccess | undefined
+}
+
 const examples = `
 FILE is a snapshot saved by etcdctl from etcd or Loggerhead. Keys, values, their revisions
 and leases are preserved. By default, the snapshot is restored into a running broker or cluster.
 With --data, --config or --set, it is restored into the data directory of a stopped broker.
+
+If the keys required authentication, they still do: users and roles are restored too, unless the store
+already has its own. etcd's passwords cannot be imported, so create the user root first.
 
 Clients may have seen revisions newer than the snapshot, so the store's revision is bumped
 and its history is marked as compacted. If nothing was written after the snapshot,
@@ -95,9 +112,14 @@ async function fillRunning(
       if (restore) await client.call(procedures.restore, restore, { timeoutMs: COMMAND_MS })
       else if (grant) await client.call(procedures.grantLease, { id: grant.lease!, ttl: grant.ttl! })
     }
-    const revision = await fill(run, propose, snapshot, clock)
+    const protect = async (saved: SavedAccess) => {
+      const access = await client.call(procedures.restoreAccess, saved, { timeoutMs: ACCESS_MS })
+      if (access.token) client.useToken(access.token)
+      return access
+    }
+    const outcome = await fill(run, { propose, protect }, snapshot, clock)
     const { count } = await client.call(procedures.range, EVERY_KEY, { timeoutMs: COMMAND_MS })
-    await report(run, count, { revision, leases: snapshot.leases })
+    await report(run, count, outcome)
   } catch (error) {
     if (isUnimplemented(error))
       throw new InputError(
@@ -129,15 +151,16 @@ async function fillFolder(
   try {
     const store = await served.broker.context.store.open()
     const propose = (command: NewKvCommand) => store.region.propose(command)
-    const revision = await fill(run, propose, snapshot, world.clock)
+    const { restoreAccess } = await import('../../kv/access/saved-access.ts')
+    const { accounts } = (await served.broker.context.store.node()).authorizer
+    const protect = (saved: SavedAccess) =>
+      restoreAccess(saved, accounts, world.random).catch(error => {
+        throw error instanceof KvError ? new InputError(error.message) : error
+      })
+    const outcome = await fill(run, { propose, protect }, snapshot, world.clock)
     const { count = 0 } = await store.range(EVERY_KEY)
     const start = `start --data ${config.logDirs.join(',')}`
-    await report(
-      run,
-      count,
-      { revision, leases: snapshot.leases },
-      `serve them: ${terminal.command} ${start}`,
-    )
+    await report(run, count, outcome, `serve them: ${terminal.command} ${start}`)
   } finally {
     await served.close()
   }
@@ -150,6 +173,8 @@ const ALL = Buffer.of(0)
 const EVERY_KEY = { key: ALL, rangeEnd: ALL, countOnly: true }
 /** Time in milliseconds for a part of a snapshot. */
 const COMMAND_MS = 30_000
+/** Each user, role and permission takes a write of its own. */
+const ACCESS_MS = 600_000
 
 async function openSnapshot(file: File, { skipHashCheck }: RestoreOptions): Promise<SnapshotReader> {
   const { SnapshotReader, verifyChecksum } = await import('../../kv/backup/snapshot-reader.ts')
@@ -181,17 +206,21 @@ function withoutClients(options: ConfigOptions): ConfigOptions {
 
 async function fill(
   run: CommandRun<RestoreOptions>,
-  propose: (command: NewKvCommand) => Promise<unknown>,
+  target: RestoreTarget,
   snapshot: SnapshotReader,
   clock: World['clock'],
-): Promise<number> {
+): Promise<RestoreOutcome> {
   const { replace = false, keepRevision } = run.options
   const progress = new ProgressLine(run.terminal, clock)
   const { restoreSnapshot } = await import('../../kv/backup/restore-snapshot.ts')
   let restored = 0
+  let access: RestoredAccess | undefined
   try {
-    return await restoreSnapshot(snapshot, {
-      propose,
+    const revision = await restoreSnapshot(snapshot, {
+      propose: target.propose,
+      protect: async saved => {
+        access = await target.protect(saved)
+      },
       replaces: replace,
       bumpsBy: keepRevision ? undefined : clock,
       onProgress: revision => {
@@ -204,6 +233,7 @@ async function fill(
         }))
       },
     })
+    return { revision, leases: snapshot.leases.length, access }
   } catch (error) {
     if (!Error.isError(error) || error.message !== new KvError('NOT_EMPTY').message) throw error
     throw new InputError(
@@ -219,11 +249,22 @@ async function fill(
 async function report(
   run: CommandRun<RestoreOptions>,
   keys: number,
-  { revision, leases }: Pick<SnapshotReader, 'revision' | 'leases'>,
+  { revision, leases, access }: RestoreOutcome,
   ...advice: readonly string[]
 ): Promise<void> {
-  await printResult(run, { revision, keys, leases: leases.length }, () => [
-    `${keysText(keys)} and ${leases.length === 1 ? '1 lease' : `${leases.length} leases`} at revision ${revision}`,
+  const users = access && { usersRestored: access.isRestored, usersWithoutPassword: access.lockedUsers }
+  await printResult(run, { revision, keys, leases, ...users }, () => [
+    `${keysText(keys)} and ${leases === 1 ? '1 lease' : `${leases} leases`} at revision ${revision}`,
+    ...(access ? accessLines(access) : []),
     ...advice,
   ])
+}
+
+function accessLines({ isRestored, lockedUsers }: RestoredAccess): string[] {
+  const lines = [
+    `clients must authenticate; ${isRestored ? 'users and roles were restored' : 'the store keeps its own users and roles'}`,
+  ]
+  if (lockedUsers.length > 0)
+    lines.push(`set a password for ${lockedUsers.join(', ')}: loggerhead kv user passwd NAME --user root`)
+  return lines
 }

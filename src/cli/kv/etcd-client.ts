@@ -5,6 +5,7 @@
  */
 import { type CallHeaders, RpcClient, RpcError } from '../../base/node/rpc-client.ts'
 import type { TlsClient } from '../../base/tls.ts'
+import { RestoredAccess, SavedAccess } from '../../kv/access/saved-access.ts'
 import { RestoreCommand } from '../../kv/machine/restore.ts'
 import {
   DeleteRangeRequest,
@@ -100,6 +101,11 @@ export const procedures = {
   moveLeader: procedure('Maintenance/MoveLeader', MoveLeaderRequest, MoveLeaderResponse),
   snapshot: procedure('Maintenance/Snapshot', {}, SnapshotResponse),
   restore: { path: '/loggerhead.Snapshots/Restore', request: RestoreCommand, response: RestoreResponse },
+  restoreAccess: {
+    path: '/loggerhead.Snapshots/RestoreAccess',
+    request: SavedAccess,
+    response: RestoredAccess,
+  },
 }
 
 /** A call with several requests, or several responses. */
@@ -167,6 +173,11 @@ export class EtcdClient {
       return send()
     })
     return decodeStored(responseFields, response)
+  }
+
+  /** Sends this token from now on. */
+  useToken(token: string): void {
+    this.#token = { token }
   }
 
   /** Gets a token if there is a user. Returns whether there is a new token. */

@@ -22,7 +22,7 @@ import type { KvAuthState, KvPermission } from '../../security/kv-auth-state.ts'
 import { KvError } from '../errors.ts'
 import { ROOT_ROLE } from './key-rights.ts'
 
-const StoredCredential = {
+export const StoredCredential = {
   mechanism: int64(1),
   salt: bytes(2),
   storedKey: bytes(3),

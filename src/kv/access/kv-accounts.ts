@@ -40,6 +40,8 @@ export interface KvAccounts {
   userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined>
   /** Returns what is stored of a password. */
   credentialsOf(password: string): Promise<readonly StoredCredential[]>
+  /** Returns what is stored of a user's passwords, for a snapshot. */
+  storedCredentialsOf(user: string): readonly StoredCredential[]
   /** Changes users and roles. Resolves when the change has taken effect on all brokers. */
   change(command: NewAccessCommand, user: string | undefined): Promise<void>
   /** Notes in the log that a user was refused something. */

@@ -12,16 +12,22 @@ import { KeyValue } from '../messages.ts'
 import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 
-export const EtcdBucket = { KEY: 'key', LEASE: 'lease', META: 'meta', CLUSTER: 'cluster' } as const
+export const EtcdBucket = {
+  KEY: 'key',
+  LEASE: 'lease',
+  META: 'meta',
+  CLUSTER: 'cluster',
+  AUTH: 'auth',
+  USERS: 'authUsers',
+  ROLES: 'authRoles',
+} as const
 /** Buckets that etcd expects to exist. Here they are empty. */
-export const OTHER_BUCKETS = [
-  'alarm',
-  'auth',
-  'authRoles',
-  'authUsers',
-  'members',
-  'members_removed',
-] as const
+export const OTHER_BUCKETS = ['alarm', 'members', 'members_removed'] as const
+
+/** The entry in the bucket `auth` which says that clients must log in. */
+export const AUTH_ENABLED: BoltEntry = { key: Buffer.from('authEnabled'), value: Buffer.of(1) }
+/** The key in that bucket which counts the changes of users and roles. */
+export const AUTH_REVISION = 'authRevision'
 
 /** Keys in the bucket `meta`. */
 export const MetaKey = {

@@ -1,5 +1,7 @@
 /** Writes a snapshot into the store, in as many commands as it takes. */
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { SavedAccess } from '../access/saved-access.ts'
 import type { NewKvCommand } from '../machine/command.ts'
 import { FIRST_REVISION } from '../machine/machine-state.ts'
 import { bumpRevision } from '../machine/restore.ts'
@@ -15,6 +17,8 @@ const LEASES_AT_ONCE = 256
 export interface KvRestoreOptions {
   /** Writes a command to the log of the store. */
   readonly propose: (command: NewKvCommand) => Promise<unknown>
+  /** Restores users and roles. Required if the snapshot has them, and called before any key is written. */
+  readonly protect?: (access: SavedAccess) => Promise<void>
   /** Whether to remove what the store has. Otherwise it must be empty. */
   readonly replaces: boolean
   /** If set, the revision jumps to the value of this clock at the end; see `bumpRevision`. */
@@ -30,9 +34,15 @@ export interface KvRestoreOptions {
  */
 export async function restoreSnapshot(
   snapshot: SnapshotReader,
-  { propose, replaces, bumpsBy, onProgress }: KvRestoreOptions,
+  { propose, protect, replaces, bumpsBy, onProgress }: KvRestoreOptions,
 ): Promise<number> {
-  const { leases } = snapshot
+  const { leases, access } = snapshot
+  if (access) {
+    assert(protect !== undefined, 'protected keys must not be restored into an open store')
+    // A store that refuses the keys must not lock out its clients.
+    if (!replaces) await propose({ restore: { after: FIRST_REVISION, revision: FIRST_REVISION } })
+    await protect(access)
+  }
   let after = FIRST_REVISION
   let isFirst = true
   const restore = async (changes: readonly StoredChange[], revision: number) => {

@@ -1,5 +1,7 @@
 /** Makes a snapshot of one moment of the store: of this broker's replica, or of all regions. */
 import { createHash } from '../../security/hashes.ts'
+import type { KvAccounts } from '../access/kv-accounts.ts'
+import { saveAccess } from '../access/saved-access.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
 import type { KvStore } from '../server/kv-store.ts'
@@ -14,19 +16,23 @@ const BLOB_BYTES = 256 << 10
 
 export interface SnapshotTarget {
   readonly term: number
+  readonly accounts: KvAccounts
   readonly signal?: AbortSignal
   /** Takes the next part of the file. The last one is the SHA-256 of all others. */
   readonly send: (blob: Buffer, remainingBytes: number) => unknown
 }
 
 /** Sends the store as a snapshot file of etcd. */
-export function sendSnapshot(store: KvStore, { term, signal, send }: SnapshotTarget): Promise<void> {
+export function sendSnapshot(
+  store: KvStore,
+  { term, accounts, signal, send }: SnapshotTarget,
+): Promise<void> {
   return atOneMoment(store, async moment => {
     const pause = async () => {
       signal?.throwIfAborted()
       await store.region.pause()
     }
-    const snapshot = await SnapshotWriter.open({ ...moment, term, pause })
+    const snapshot = await SnapshotWriter.open({ ...moment, term, pause, access: saveAccess(accounts) })
     const hash = createHash('sha256')
     let remainingBytes = snapshot.size
     for await (const blob of blobsOf(snapshot.write())) {

@@ -1,9 +1,12 @@
 /** Reads a snapshot of etcd: a copy of its database, which ends with a SHA-256 if `etcdctl` has saved it. */
 import { CorruptionError, type File } from '../../base/disk.ts'
+import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { createHash } from '../../security/hashes.ts'
+import { type SavedAccess, SavedRole, SavedUser } from '../access/saved-access.ts'
 import { checkKeys } from '../mvcc/range.ts'
-import { BoltFile } from './bolt-reader.ts'
+import { type BoltEntry, BoltFile } from './bolt-reader.ts'
 import {
+  AUTH_ENABLED,
   decodeEtcdChange,
   decodeLease,
   decodeRevision,
@@ -44,17 +47,20 @@ export class SnapshotReader {
   readonly revision: number
   readonly compactedRevision: number
   readonly leases: readonly LeaseTerm[]
+  /** The users and roles, if they protect the keys. */
+  readonly access: SavedAccess | undefined
 
   private constructor(
     file: File,
     bolt: BoltFile,
-    state: Pick<SnapshotReader, 'revision' | 'compactedRevision' | 'leases'>,
+    state: Pick<SnapshotReader, 'revision' | 'compactedRevision' | 'leases' | 'access'>,
   ) {
     this.#file = file
     this.#bolt = bolt
     this.revision = state.revision
     this.compactedRevision = state.compactedRevision
     this.leases = state.leases
+    this.access = state.access
   }
 
   /** Reads the whole snapshot. Throws if it is damaged, or has a key that the store cannot have. */
@@ -76,12 +82,28 @@ export class SnapshotReader {
       }
     }
     const leases = (await Array.fromAsync(bolt.entriesOf(EtcdBucket.LEASE))).flat().map(decodeLease)
-    return new SnapshotReader(file, bolt, { revision, compactedRevision, leases })
+    return new SnapshotReader(file, bolt, {
+      revision,
+      compactedRevision,
+      leases,
+      access: await readAccess(bolt),
+    })
   }
 
   /** Yields all changes in the order of their revisions. */
   changes(): AsyncIterable<readonly StoredChange[]> {
     return changesIn(this.#bolt, this.#file.path)
+  }
+}
+
+async function readAccess(bolt: BoltFile): Promise<SavedAccess | undefined> {
+  const read = async (bucket: string) => (await Array.fromAsync(bolt.entriesOf(bucket))).flat()
+  const isEnabled = ({ key, value }: BoltEntry) =>
+    key.equals(AUTH_ENABLED.key) && value.equals(AUTH_ENABLED.value)
+  if (!(await read(EtcdBucket.AUTH)).some(isEnabled)) return undefined
+  return {
+    users: (await read(EtcdBucket.USERS)).map(({ value }) => decodeStored(SavedUser, value)),
+    roles: (await read(EtcdBucket.ROLES)).map(({ value }) => decodeStored(SavedRole, value)),
   }
 }
 

@@ -5,12 +5,16 @@
  * their order, and then again for each 64 MiB of the file. Its memory is limited to that, and to 21 bytes for
  * each change.
  */
+import { type EncodableMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { writeStoredInt64 } from '../../storage/int64.ts'
+import { type SavedAccess, SavedRole, SavedUser } from '../access/saved-access.ts'
 import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 import type { LeafElement, Sized } from './bolt-tree.ts'
 import { type BoltLayout, type NewBucket, planBolt, sizeOfFile, writeBolt } from './bolt-writer.ts'
 import {
+  AUTH_ENABLED,
+  AUTH_REVISION,
   EtcdBucket,
   encodeEtcdChange,
   encodeLease,
@@ -32,6 +36,8 @@ export interface SnapshotSource {
   readonly appliedEnd: number
   readonly term: number
   readonly leases: readonly LeaseTerm[]
+  /** The users and roles, if they protect the keys. */
+  readonly access?: EncodableMessage<typeof SavedAccess> | undefined
   /** Resolves after the broker has served others. */
   readonly pause: () => Promise<void>
   /** Number of bytes that are sorted in memory at once. The default is 64 MiB. */
@@ -141,7 +147,7 @@ const ZEROS = Buffer.alloc(encodeRevision({ modRevision: 0, change: 0 }, true).l
 
 /** Returns all buckets in the order of their names. */
 function bucketsOf<Value extends Sized>(
-  { leases, compactedRevision, appliedEnd, term }: SnapshotSource,
+  { leases, compactedRevision, appliedEnd, term, access }: SnapshotSource,
   changes: AsyncIterable<readonly LeafElement<Value>[]>,
 ): NewBucket<Value | Buffer>[] {
   const compacted: ChangeRevision = { modRevision: compactedRevision, change: 0 }
@@ -162,9 +168,29 @@ function bucketsOf<Value extends Sized>(
       entries: [sorted(Object.entries(meta).map(([key, value]) => ({ key: Buffer.from(key), value })))],
     },
     { name: EtcdBucket.CLUSTER, entries: [[{ key: Buffer.from('clusterVersion'), value: CLUSTER_VERSION }]] },
+    ...accessBucketsOf(access),
     ...OTHER_BUCKETS.map(name => ({ name, entries: [] })),
   ]
   return buckets.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+function accessBucketsOf(access: SnapshotSource['access']): NewBucket<Buffer>[] {
+  const { users = [], roles = [] } = access ?? {}
+  const entries = {
+    [EtcdBucket.AUTH]: access ? [AUTH_ENABLED, { key: Buffer.from(AUTH_REVISION), value: number64(1) }] : [],
+    [EtcdBucket.USERS]: users.map(user => ({
+      key: Buffer.from(user.name!),
+      value: encodeMessage(SavedUser, user),
+    })),
+    [EtcdBucket.ROLES]: roles.map(role => ({
+      key: Buffer.from(role.name!),
+      value: encodeMessage(SavedRole, role),
+    })),
+  }
+  return Object.entries(entries).map(([name, list]) => ({
+    name,
+    entries: list.length > 0 ? [sorted(list)] : [],
+  }))
 }
 
 const CLUSTER_VERSION = Buffer.from(STORAGE_VERSION)

@@ -144,6 +144,14 @@ export class ClusterKvAccounts implements KvAccounts {
     )
   }
 
+  storedCredentialsOf(user: string): readonly StoredCredential[] {
+    const credentials = this.#options.cluster.metadata.credentials.credentialsOf(user) ?? []
+    return Array.from(credentials, ([mechanism, { userId: _, ...credential }]) => ({
+      mechanism,
+      ...credential,
+    }))
+  }
+
   async change(command: NewAccessCommand, user: string | undefined): Promise<void> {
     const { cluster, logger } = this.#options
     const options = { timeoutMs: TIMEOUT_MS, searchMs: ELECTION_MS }

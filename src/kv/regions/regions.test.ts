@@ -11,6 +11,8 @@ import { backUpHost, recoverPartitions } from '../../../test/support/fixtures/si
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { KvAuthState } from '../../security/kv-auth-state.ts'
+import type { KvAccounts } from '../access/kv-accounts.ts'
 import { restoreSnapshot } from '../backup/restore-snapshot.ts'
 import { sendSnapshot } from '../backup/send-snapshot.ts'
 import { SnapshotReader } from '../backup/snapshot-reader.ts'
@@ -64,7 +66,8 @@ function record(store: KvStore, span = ALL_KEYS): [number, string][] {
 async function saveSnapshot(store: KvStore): Promise<SnapshotReader> {
   const file = await new MemoryDisk().open('/snapshot', { mode: 'create' })
   const blobs: Buffer[] = []
-  await sendSnapshot(store, { term: 1, send: blob => blobs.push(blob) })
+  const accounts = { access: new KvAuthState(), needsLogin: false } as KvAccounts
+  await sendSnapshot(store, { term: 1, accounts, send: blob => blobs.push(blob) })
   await file.write(0, blobs)
   return SnapshotReader.open(file)
 }

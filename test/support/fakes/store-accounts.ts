@@ -89,6 +89,11 @@ export class MemoryAccounts implements KvAccounts {
     return [{ mechanism, ...credentialFrom(mechanism, salted) }]
   }
 
+  storedCredentialsOf(user: string) {
+    const credentials = this.metadata.credentials.credentialsOf(user) ?? []
+    return Array.from(credentials, ([mechanism, credential]) => ({ mechanism, ...credential }))
+  }
+
   async change(command: NewAccessCommand): Promise<void> {
     this.decide(command)
   }

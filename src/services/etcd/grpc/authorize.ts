@@ -219,7 +219,7 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     Observe: places,
     Resign: resign,
   },
-  'loggerhead.Snapshots': { Restore: root },
+  'loggerhead.Snapshots': { Restore: root, RestoreAccess: root },
   'loggerhead.Regions': { List: root, Split: root, Merge: root, Move: root },
   'grpc.reflection.v1.ServerReflection': { ServerReflectionInfo: users },
   'grpc.reflection.v1alpha.ServerReflection': { ServerReflectionInfo: users },
@@ -236,8 +236,9 @@ export function authorizeServices(
   node: KvServingNode,
 ): EtcdServices {
   return mapMethods(services, (method, service, name) => {
+    const concernsUsers = service === 'etcdserverpb.Auth' || name === 'RestoreAccess'
     const isOpen = (headers: RpcHeaders) =>
-      service === 'etcdserverpb.Auth' ? authorizer.areUsersOpenTo(headers) : authorizer.isOpenTo(headers)
+      concernsUsers ? authorizer.areUsersOpenTo(headers) : authorizer.isOpenTo(headers)
     const rule = rules[service]?.[name]
     if (!rule) throw new Error(`${service}.${name} has no rule that says who may call it`)
     if (rule === everyone) return method

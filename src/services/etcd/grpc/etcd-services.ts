@@ -29,11 +29,14 @@ export function etcdServices(node: KvServingNode, options: EtcdServicesOptions):
     'etcdserverpb.KV': kvMethods(node, authorizer),
     'etcdserverpb.Lease': leaseMethods(node, random, authorizer),
     'etcdserverpb.Cluster': clusterMethods(node),
-    'etcdserverpb.Maintenance': { ...maintenanceMethods(node, options.clock), ...snapshotMethods(node) },
+    'etcdserverpb.Maintenance': {
+      ...maintenanceMethods(node, options.clock),
+      ...snapshotMethods(node, authorizer.accounts),
+    },
     'etcdserverpb.Watch': watchMethods(node, options),
     'etcdserverpb.Auth': authMethods(node, authorizer),
     ...locks,
-    'loggerhead.Snapshots': restoreMethods(node),
+    'loggerhead.Snapshots': restoreMethods(node, random, authorizer),
     'loggerhead.Regions': regionMethods(node),
     'grpc.health.v1.Health': healthMethods(node),
   }

@@ -7,6 +7,9 @@
  * With `Regions`, `loggerhead kv region` lists, splits, merges and moves regions. A change can take minutes.
  * It goes on if its client leaves.
  */
+import type { Random } from '../../../base/random.ts'
+import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
+import { RestoredAccess, restoreAccess, SavedAccess } from '../../../kv/access/saved-access.ts'
 import { checkRestore, RestoreCommand } from '../../../kv/machine/restore.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { bytes, int64, message, repeated, string } from '../../../protocol/protobuf/protobuf-message.ts'
@@ -15,9 +18,12 @@ import { type EtcdMethods, unary } from './method.ts'
 
 export const RestoreResponse = { header: message(1, ResponseHeader) }
 
-export function restoreMethods(node: KvServingNode): EtcdMethods {
+export function restoreMethods(node: KvServingNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { limiter, region } = node.store
   return {
+    RestoreAccess: unary(SavedAccess, RestoredAccess, async (saved, headers) =>
+      restoreAccess(saved, authorizer.accounts, random, await authorizer.userOf(headers)),
+    ),
     Restore: unary(RestoreCommand, RestoreResponse, async restore => {
       const bytes = checkRestore(restore)
       const { revision } = await limiter.run(bytes, () => region.propose({ restore }))

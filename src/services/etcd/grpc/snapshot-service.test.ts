@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
+import type { KvAccounts } from '../../../kv/access/kv-accounts.ts'
 import { SnapshotReader, verifyChecksum } from '../../../kv/backup/snapshot-reader.ts'
 import { decodeCommand, encodeCommand } from '../../../kv/machine/command.ts'
 import { KvMachine } from '../../../kv/machine/kv-machine.ts'
+import { KvAuthState } from '../../../security/kv-auth-state.ts'
 import { openMemoryEngine } from '../../../storage/engine/memory-engine.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
 import { snapshotMethods } from './snapshot-service.ts'
@@ -19,7 +21,10 @@ async function callSnapshot(send: (response: Response) => Promise<void>, signal:
   await machine.apply(decodeCommand(encodeCommand({ txn: { success: [{ put }] } })), 0)
   await machine.flush()
   const region = { machine, pause: async () => {} }
-  const { Snapshot } = snapshotMethods({ store: { region }, term: 1 } as unknown as KvServingNode)
+  const { Snapshot } = snapshotMethods(
+    { store: { region }, term: 1 } as unknown as KvServingNode,
+    { access: new KvAuthState(), needsLogin: false } as KvAccounts,
+  )
   if (!Snapshot || !('stream' in Snapshot)) throw new Error('Snapshot has no stream')
   const requests = (async function* () {
     yield {}

@@ -1,5 +1,6 @@
 /** The part of etcd's service `Maintenance` that copies the whole store. */
 import { Semaphore } from '../../../base/semaphore.ts'
+import type { KvAccounts } from '../../../kv/access/kv-accounts.ts'
 import { sendSnapshot } from '../../../kv/backup/send-snapshot.ts'
 import { STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
@@ -19,7 +20,7 @@ const SnapshotResponse = {
 /** Each snapshot scans the whole store twice, and holds megabytes meanwhile. Further ones wait. */
 const SNAPSHOTS_MAX = 4
 
-export function snapshotMethods(node: KvServingNode): EtcdMethods {
+export function snapshotMethods(node: KvServingNode, accounts: KvAccounts): EtcdMethods {
   const snapshots = new Semaphore(SNAPSHOTS_MAX)
   return {
     /**
@@ -31,6 +32,7 @@ export function snapshotMethods(node: KvServingNode): EtcdMethods {
         if (signal.aborted) return
         await sendSnapshot(node.store, {
           term: node.term,
+          accounts,
           signal,
           send: (blob, remainingBytes) => send({ remainingBytes, blob, version: STORAGE_VERSION }),
         })
