@@ -64,6 +64,10 @@ controller.quorum.voters: 1@{{ $name }}-1.{{ $domain }}:9093,2@{{ $name }}-2.{{ 
 controller.quorum.bootstrap.servers: {{ $domain }}:9093
 default.replication.factor: 3
 min.insync.replicas: 2
+{{- /* Brokers know only the default domain, and refuse a scraper that uses a Service's name in another. */}}
+{{- if ne .Values.clusterDomain "cluster.local" }}
+loggerhead.http.allowed.hosts: "*.svc.{{ .Values.clusterDomain }}"
+{{- end }}
 {{- if .Values.apply.declaration }}
 loggerhead.apply.file: /etc/loggerhead/apply/cluster.yaml
 {{- end }}
