@@ -158,8 +158,8 @@ export const loggerheadSettings = {
   }),
   'loggerhead.http.metrics.public': boolean(false, {
     doc:
-      'Serves /metrics without authentication even if authorizer.class.name is set, for scrapers that ' +
-      'have no credentials.',
+      'Serves /metrics and the reasons of /health/ready to everyone, with the names of topics and groups. ' +
+      'Otherwise names require a login if the listeners do, and with ACLs all metrics do.',
   }),
   'loggerhead.http.allowed.hosts': list('', {
     pattern: {

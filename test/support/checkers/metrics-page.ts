@@ -69,8 +69,10 @@ const introduction = `<!-- Written by \`npm run docs\`; change the source instea
 A broker serves Prometheus metrics and health checks on \`http://localhost:9644\`, which by default is reachable only from the same machine.
 Change the address with \`loggerhead.http.host\` and \`loggerhead.http.port\`, or disable it with \`loggerhead.http.enable=false\`.
 
+If the listeners require authentication, a scraper that has not logged in gets aliases such as \`hidden-3f9a…\` in place of the names of topics,
+groups and other resources. All brokers use the same aliases, so dashboards and alerts still work.
 If the cluster enforces [ACLs](../guides/authorization.md), reading metrics requires the credentials of a user with DESCRIBE permission on the
-cluster (\`curl -u NAME\`), unless you set \`loggerhead.http.metrics.public=true\`. In tests, \`createBroker({ httpPort: 0 })\` serves metrics on a
+cluster (\`curl -u NAME\`). \`loggerhead.http.metrics.public=true\` lifts both restrictions. In tests, \`createBroker({ httpPort: 0 })\` serves metrics on a
 free port, and \`broker.metrics()\` returns them without HTTP.
 
 | Path | Response |
