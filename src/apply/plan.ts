@@ -3,8 +3,8 @@
  *
  * Invariants:
  * - No step deletes anything, or resets a setting that is not declared.
- * - After all steps, the next plan is empty, unless it overwrites secrets. So an interrupted run can simply be
- *   repeated.
+ * - After all steps, the next plan is empty, unless it overwrites secrets. So an interrupted run can simply
+ *   be repeated.
  * - A secret that cannot be compared never counts as equal: it is overwritten, or listed as `uncompared`.
  * - ACLs come last, because they may take rights from the caller.
  */

@@ -1,5 +1,8 @@
 /** Holds who may do what in the key-value store: the users and roles of etcd's Auth service. */
 
+/** The role that may do everything. It need not exist as a role. */
+export const ROOT_ROLE = 'root'
+
 /** A range of keys that a role may read, write or both. */
 export interface KvPermission {
   /** etcd's number: 0 to read, 1 to write, 2 for both. */

@@ -7,10 +7,10 @@
  *                                        answer also forbids this use
  *     its own name comes to mean ours    (DNS rebinding) refused, because `Host` is no name of the broker
  *
- * The name does not matter if clients must log in, because a browser keeps passwords by name. Metrics may need
- * no login, so they are served under another name only to a scraper whose password is checked. Load balancers
- * probe under any name: they get the status, but not the reasons, which name topics and groups. Pages cannot
- * use gRPC.
+ * The name does not matter if clients must log in, because a browser keeps passwords by name. Metrics may
+ * need no login, so they are served under another name only to a scraper whose password is checked. Load
+ * balancers probe under any name: they get the status, but not the reasons, which name topics and groups.
+ * Pages cannot use gRPC.
  *
  * A port may allow chosen origins. Their pages get the headers of CORS (Fetch Standard, §3.3).
  */

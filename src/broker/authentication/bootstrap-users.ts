@@ -1,7 +1,7 @@
 /**
  * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts only compare
- * the passwords, so that a deleted user does not return. The same goes for the users and ACLs that a file declares,
- * which also require that the cluster has no ACL and no topic.
+ * the passwords, so that a deleted user does not return. The same goes for the users and ACLs that a file
+ * declares, which also require that the cluster has no ACL and no topic.
  *
  * Invariant: the controller creates all of them in one batch, and only if no password was ever stored. So a
  * crash leaves all or none, and a broker that lags, retries or has lost its disk cannot undo a change.

@@ -5,7 +5,7 @@ import {
   type CredentialAlterations,
 } from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { requireAccessManager } from '../requests/access-management.ts'
+import { requireAccessManagement } from '../requests/access-management.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import type { RequestContext } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -34,12 +34,12 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
   const revoked = new Set(revocations.map(({ name }) => name))
   try {
     // The response has an error for each user, and no place for one about the whole request.
-    requireAccessManager({ broker, session })
+    requireAccessManagement({ broker, session })
     const altered = await cluster.admin.changeAccess(() => {
       const { credentials } = cluster.metadata
       // A request that has waited behind its user's deletion, or behind `auth enable`, must not undo it.
       if (credentials.isRevoked(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
-      requireAccessManager({ broker, session })
+      requireAccessManagement({ broker, session })
       return alterCredentials(credentials, request, random)
     })
     for (const { user } of altered.filter(({ error }) => !error)) {

@@ -18,7 +18,9 @@ const ALLOWING_EVERYONE = { 'allow.everyone.if.no.acl.found': true, 'super.users
 
 type LogIn = (user: string, login?: Partial<PasswordLogin>) => KafkaClient
 
-/** All requests go to the broker that is not the controller, which must check them before it passes them on. */
+/**
+ * All requests go to the broker that is not the controller, which must check them before it passes them on.
+ */
 function play(settings: object, story: (logIn: LogIn, cluster: SimulatedCluster) => Promise<void>) {
   return ConsoleFixture.play(
     async ({ cluster }) => {

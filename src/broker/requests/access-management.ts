@@ -1,12 +1,13 @@
 /**
  * Decides who may change passwords, ACLs and trust stores. With any of them, a client could become `root` of
- * the key-value store, whose users are Kafka's. So once the store has its own authentication, it is not enough
- * that nothing forbids the change: it takes an ACL, a super user, or the store's role `root`.
+ * the key-value store, whose users are Kafka's. So once the store has its own authentication, it is not
+ * enough that nothing forbids the change: it takes an ACL, a super user, or the store's role `root`.
  */
-import { ROOT_ROLE } from '../../kv/access/key-rights.ts'
+
 import { KafkaError } from '../../protocol/errors.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { sourceOfUser } from '../../security/credentials.ts'
+import { ROOT_ROLE } from '../../security/kv-auth-state.ts'
 import { isAllowedOnCluster, isExplicitlyAllowedOnCluster, requireClusterRight } from './access.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -21,7 +22,7 @@ export function mayManageAccess(caller: Caller, operation: number = AclOperation
   return isExplicitlyAllowedOnCluster(caller, operation) || hasRootRole(caller)
 }
 
-export function requireAccessManager(caller: Caller): void {
+export function requireAccessManagement(caller: Caller): void {
   requireClusterRight(caller, AclOperation.ALTER)
   if (mayManageAccess(caller)) return
   const { broker, session } = caller
@@ -35,8 +36,8 @@ export function requireAccessManager(caller: Caller): void {
 }
 
 /**
- * Roles belong to stored users, and not to their namesakes in JAAS or OAuth. A delegation token does not count,
- * because without ACLs every user can create one for `root`.
+ * Roles belong to stored users, and not to their namesakes in JAAS or OAuth. A delegation token does not
+ * count, because without ACLs every user can create one for `root`.
  */
 function hasRootRole({ broker, session: { user, userId, login } }: Caller): boolean {
   const isStored = userId !== undefined && sourceOfUser(userId) === 'stored' && !login?.isByToken

@@ -8,7 +8,7 @@ import { AclOperation, aclText } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'
 import type { Acls } from '../../security/acls.ts'
 import { requireClusterRight } from './access.ts'
-import { requireAccessManager } from './access-management.ts'
+import { requireAccessManagement } from './access-management.ts'
 import type { RequestContext } from './request-context.ts'
 
 /** Converts the filter of DescribeAcls, or one of those of DeleteAcls. */
@@ -42,7 +42,7 @@ export async function changeAcls<Result>(
 ): Promise<Result> {
   const { broker, session } = context
   requireAclRight(context, AclOperation.ALTER)
-  requireAccessManager(context)
+  requireAccessManagement(context)
   const { changes, result } = await broker.cluster.admin.changeAccess(() => {
     const decided = decide(broker.cluster.metadata.acls)
     return { ...decided, result: decided }

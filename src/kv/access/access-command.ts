@@ -18,9 +18,8 @@ import {
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Credentials } from '../../security/credentials.ts'
-import type { KvAuthState, KvPermission } from '../../security/kv-auth-state.ts'
+import { type KvAuthState, type KvPermission, ROOT_ROLE } from '../../security/kv-auth-state.ts'
 import { KvError } from '../errors.ts'
-import { ROOT_ROLE } from './key-rights.ts'
 
 export const StoredCredential = {
   mechanism: int64(1),

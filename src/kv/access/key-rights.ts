@@ -3,12 +3,9 @@
  *
  * A user may use a range if all permissions together cover it, as in etcd.
  */
-import type { KvAuthState } from '../../security/kv-auth-state.ts'
+import { type KvAuthState, ROOT_ROLE } from '../../security/kv-auth-state.ts'
 import { type KvSpan, spanOf } from '../mvcc/keys.ts'
 import { contains, hullOf } from '../mvcc/spans.ts'
-
-/** The role that may do everything. It need not exist as a role. */
-export const ROOT_ROLE = 'root'
 
 /** etcd's numbers for the kinds of permissions. */
 export const PermissionKind = { READ: 0, WRITE: 1, READWRITE: 2 } as const

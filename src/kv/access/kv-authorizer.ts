@@ -8,11 +8,12 @@
 
 import type { QuotaOwner } from '../../base/owner-quota.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
+import { ROOT_ROLE } from '../../security/kv-auth-state.ts'
 import { loginOriginOf } from '../../security/password-authenticator.ts'
 import { KvError } from '../errors.ts'
 import type { KvSpan } from '../mvcc/keys.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
-import { KeyRights, ROOT_ROLE } from './key-rights.ts'
+import { KeyRights } from './key-rights.ts'
 import type { KvAccounts } from './kv-accounts.ts'
 
 /**

@@ -17,12 +17,14 @@ import {
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { SCRAM_ITERATIONS, ScramMechanism } from '../../security/credentials.ts'
+import { ROOT_ROLE } from '../../security/kv-auth-state.ts'
 import { KvError } from '../errors.ts'
 import { type NewAccessCommand, StoredCredential } from './access-command.ts'
-import { ROOT_ROLE } from './key-rights.ts'
 import type { KvAccounts } from './kv-accounts.ts'
 
-/** etcd's `authpb.User`. Its bcrypt hash in field 2 is of no use for SCRAM, and etcd skips our `credentials`. */
+/**
+ * etcd's `authpb.User`. Its bcrypt hash in field 2 is of no use for SCRAM, and etcd skips our `credentials`.
+ */
 export const SavedUser = {
   name: string(1),
   roles: repeated(string(3)),

@@ -6,7 +6,7 @@
  */
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { NewAccessCommand } from '../../../kv/access/access-command.ts'
-import { PermissionKind, ROOT_ROLE } from '../../../kv/access/key-rights.ts'
+import { PermissionKind } from '../../../kv/access/key-rights.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
@@ -19,6 +19,7 @@ import {
   repeated,
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
+import { ROOT_ROLE } from '../../../security/kv-auth-state.ts'
 import { loginOriginOf } from '../../../security/password-authenticator.ts'
 import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, unary } from './method.ts'
