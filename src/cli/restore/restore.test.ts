@@ -266,7 +266,9 @@ test.for([true, false])(
       async push => {
         const fixture = new TierFixture(push.cluster)
         await fixture.alter('orders', TIERED)
-        const { secret } = (await push.put({ retry: ['1d'], headers: { authorization: 'hidden' } })).json
+        const sink = `${push.sink.url}/hidden`
+        const { secret } = (await push.put({ sink, retry: ['1d'], headers: { authorization: 'hidden' } }))
+          .json
         push.respond = body => (body === 'failed' ? 500 : 200)
         await push.publish('done failed', { thenMs: 3_000 })
         await loseAllDisks(fixture)
@@ -280,6 +282,8 @@ test.for([true, false])(
         push.caller = push.bus.on(1)
         if (!hasSecrets) {
           expect(await push.status()).toMatchObject({ backlog: 1 })
+          expect((await push.post('resume')).json.error).toBe('SINK_IS_MISSING')
+          await push.put({ sink })
           await push.post('resume')
         }
         await fixture.cluster.pause(3_000)

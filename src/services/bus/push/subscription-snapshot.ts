@@ -8,7 +8,8 @@ import * as v from 'valibot'
 import type { SavedSubscription } from '../../../tiering/format/cluster-snapshot.ts'
 import { nonNegativeInteger } from '../../api/input.ts'
 import { positionOf } from './cursor.ts'
-import { specSchema, subscriptionName } from './schemas.ts'
+import { type SubscriptionSpec, specSchema, subscriptionName } from './schemas.ts'
+import { hiddenSinkOf, isHiddenSink } from './sink-secret.ts'
 import type { SubscriptionRunner } from './subscription-runner.ts'
 
 export const subscriptionSnapshotSchema = v.object({
@@ -49,7 +50,7 @@ export function subscriptionSnapshotOf(
   })
   const shown = withSecrets
     ? { spec, secret, paused: ledger.paused }
-    : { spec: { ...spec, headers: {} }, paused: lackOfSecrets(Object.keys(spec.headers)) }
+    : { spec: { ...spec, sink: hiddenSinkOf(spec.sink), headers: {} }, paused: lackOfSecrets(spec) }
   return {
     name,
     positions,
@@ -58,7 +59,10 @@ export function subscriptionSnapshotOf(
 }
 
 /** A sink would refuse each event, until it has used up its attempts. */
-function lackOfSecrets(headers: readonly string[]): string {
-  const more = headers.length > 0 ? `, set the headers ${headers.join(', ')} again` : ''
-  return `it was restored without its secrets: give its sink a new one (loggerhead subscription rotate)${more}, and resume it`
+function lackOfSecrets({ sink, headers }: SubscriptionSpec): string {
+  const lost = Object.keys(headers).map(name => `the header ${name}`)
+  if (isHiddenSink(hiddenSinkOf(sink))) lost.unshift("the sink's URL")
+  const more =
+    lost.length > 0 ? `, set ${lost.join(', ')} again (loggerhead subscription create --replace)` : ''
+  return `it was restored without its secrets: give its sink a new secret (loggerhead subscription rotate)${more}, and resume it`
 }

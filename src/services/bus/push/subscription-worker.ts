@@ -35,6 +35,7 @@ import {
 import { isWhole, type JobKind, planJob } from './job.ts'
 import type { DeliveryAttempt, ReplayRange, SubscriptionView } from './schemas.ts'
 import { newWebhookSecret } from './signature.ts'
+import { isHiddenSink } from './sink-secret.ts'
 import { firstProgress, RETRY } from './subscription-progress.ts'
 import { SubscriptionRunner } from './subscription-runner.ts'
 import { type SubscriptionSnapshot, subscriptionSnapshotOf } from './subscription-snapshot.ts'
@@ -197,6 +198,10 @@ export class SubscriptionWorker {
       const remedy =
         'to deliver with your own permissions, PUT it again (loggerhead subscription create --replace)'
       throw apiError(409, 'USER_LACKS_RIGHTS', `${lack}: ${remedy}`)
+    }
+    if (isHiddenSink(runner.definition.spec.sink)) {
+      const remedy = 'PUT it again (loggerhead subscription create --replace)'
+      throw apiError(409, 'SINK_IS_MISSING', `it was restored without the URL of its sink: ${remedy}`)
     }
     runner.ledger.paused = null
     runner.delivery.breaker.nextAt = 0
