@@ -124,7 +124,8 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   labels: {}
-  # Secret with the keys `username` and `password`. With ACLs, Prometheus must authenticate.
+  # Secret with the keys `username` and `password`. If clients must authenticate, Prometheus needs it to see
+  # the names of topics and groups, and with ACLs to see any metrics.
   existingSecret: ""
 
 clusterDomain: cluster.local
