@@ -3,13 +3,11 @@
 import type { FetchedRecord } from '../../../client/fetched-records.ts'
 import type { PartitionOffset } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { type OffsetBounds, OffsetSpec, readBounds, requireOffsets } from '../../../client/offsets.ts'
+import { type OffsetBounds, readBounds } from '../../../client/offsets.ts'
 import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
 import { type DeadLetter, isRecordOf, parseDeadLetter } from '../../../client/records/dead-letter.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import { BatchAttribute } from '../../../protocol/record-batch.ts'
-import { InputError } from '../../failure.ts'
 import { requirePartitions } from '../../topic-names.ts'
 
 /** A letter, with the place of its record. */
@@ -43,35 +41,6 @@ export class OriginalRecords {
       this.#fetched.get(topicPartitionKey(letter))?.get(letter.offset) ?? (await this.#fetch(letter))
     const topicId = this.#client.view.topicIdOf(letter.topic)
     return record && isRecordOf(letter, record, topicId) ? record : undefined
-  }
-
-  /**
-   * Returns whether the transaction of a record that `find` has returned was aborted. A group with
-   * `read_uncommitted` receives such records, and sending one again would commit it. Throws while the
-   * transaction is open, so that its letter is not skipped for good.
-   */
-  async wasAborted(
-    { topic, partition }: GroupDeadLetter,
-    { offset, attributes }: FetchedRecord,
-  ): Promise<boolean> {
-    if ((attributes & BatchAttribute.TRANSACTIONAL) === 0) return false
-    const [stableEnd] = await requireOffsets(
-      this.#client,
-      [{ topic, partition }],
-      OffsetSpec.END,
-      'read-committed',
-    )
-    if (offset >= stableEnd!)
-      throw new InputError(
-        `${topic}-${partition}@${offset} is held back by an open transaction: run this command again when that has ended`,
-      )
-    const position = { topic, partition, offset, endOffset: offset + 1 }
-    const fetcher = new PartitionFetcher(this.#client, [position], {
-      isolation: 'read-committed',
-      partitionBytesMax: 1,
-    })
-    for await (const { records } of fetcher.batches()) if (records.length > 0) return false
-    return true
   }
 
   async #fetch({ topic, partition, offset }: GroupDeadLetter): Promise<FetchedRecord | undefined> {

@@ -16,12 +16,14 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { PartitionFetcher, type ReadBatch } from '../../../client/partition-fetcher.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
+import { commitStateOf, UNCOMMITTED } from '../../../client/records/commit-state.ts'
 import { isUnverified, missingRecordText } from '../../../client/records/dead-letter.ts'
 import { LETTER_TOPIC } from '../../../client/share/group-defaults.ts'
 import { defaultDeadLetterTopicOf } from '../../../client/share/job-topics.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { BatchAttribute } from '../../../protocol/record-batch.ts'
 import { recordBytes } from '../../../protocol/record-writer.ts'
 import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
@@ -185,7 +187,11 @@ class Redrive {
     if (isUnverified(letter) && unverified !== 'send')
       return 'the dead letter contains neither a copy nor the id of its topic'
     const original = await this.#originals.find(letter)
-    if (original && (await this.#originals.wasAborted(letter, original))) return 'its transaction was aborted'
+    const isTransactional = original && (original.attributes & BatchAttribute.TRANSACTIONAL) !== 0
+    const state = isTransactional ? await commitStateOf(this.#client, letter) : 'committed'
+    // A skipped letter would be behind the bookmark when its transaction commits.
+    if (state === 'held') throw new InputError(`cannot send ${placeOf(letter)}, because ${UNCOMMITTED.held}`)
+    if (state === 'aborted') return UNCOMMITTED.aborted
     const record = original ?? letter.copy
     if (!record) return missingRecordText(letter, this.#client.view.topicIdOf(letter.topic))
     if (dry) return undefined

@@ -5,10 +5,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../../test/support/clients/command-line.ts'
 import { TransactionalClient } from '../../../../test/support/clients/transactional-client.ts'
 import { SeededRandom } from '../../../../test/support/fakes/seeded-random.ts'
-import { work } from '../../../queue.ts'
 import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { KafkaClient } from '../../../client/kafka-client.ts'
+import { work } from '../../../queue.ts'
 
 /** Starts a broker whose topic `mails` has three records. The group `mailer` has a dead-letter topic. */
 async function start(settings = '') {
@@ -287,7 +287,7 @@ test('redrive sends no record of an open or aborted transaction', async () => {
   await cli('consume mails --share mailer -n 3')
   await producer.send({ topic: 'mails', partition: 0 }, [Buffer.from('aborted')])
   await reject(1)
-  const notes = [expect.stringContaining('mails-0@3 is held back by an open transaction')]
+  const notes = [expect.stringContaining('mails-0@3, because an open transaction holds it back')]
   expect(await cli('group redrive mailer')).toMatchObject({ code: 1, notes })
   await producer.end(false)
   await producer.send({ topic: 'mails', partition: 0 }, [Buffer.from('committed')])

@@ -525,6 +525,36 @@ test('a dead letter without a copy is sent back only if it has the present id of
     })
   }))
 
+test('a record of an aborted or open transaction is not sent back', () =>
+  ConsoleFixture.play(async fixture => {
+    await createTransactionTopics(fixture.cluster, { coordinator: [1], records: [1] })
+    await fixture.createTopic('letters')
+    const producer = await startProducer(fixture.cluster, 'new')
+    for (const commits of [false, true, undefined]) {
+      await producer.send(PLACE, [Buffer.from('job')])
+      if (commits !== undefined) await producer.end(commits)
+    }
+    const place = { ...PLACE, 'topic.id': fixture.cluster.partitionOn(1, 't').topicId }
+    const headersOf = (offset: number) =>
+      Object.entries({ ...place, offset }).map(([name, fact]) => ({
+        key: `__dlq.errors.${name}`,
+        value: String(fact),
+      }))
+    await produce(
+      fixture,
+      'letters',
+      [0, 2, 4].map(offset => ({ value: null, headers: headersOf(offset) })),
+    )
+    const letters = [0, 1, 2].map(offset => ({ partition: 0, offset }))
+    expect(await fixture.call('POST /records/send-back', { topic: 'letters', letters })).toMatchObject({
+      sent: 1,
+      unsent: [
+        { offset: 0, reason: 'its transaction was aborted' },
+        { offset: 2, reason: expect.stringContaining('an open transaction') },
+      ],
+    })
+  }))
+
 test('a user reads, copies and sends back only what Kafka allows', () =>
   ConsoleFixture.play(
     async fixture => {

@@ -6,6 +6,7 @@
  */
 import * as v from 'valibot'
 import { Producer } from '../../../client/producer.ts'
+import { commitStateOf, UNCOMMITTED } from '../../../client/records/commit-state.ts'
 import {
   type DeadLetter,
   isRecordOf,
@@ -239,7 +240,11 @@ class LetterSender {
       if (!this.#topics.has(topic)) this.#topics.set(topic, TopicScanner.open(this.#call, topic))
       const reader = await this.#topics.get(topic)!
       const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
-      const failed = (await this.#originalOf({ ...letter, partition }, reader)) ?? letter.copy
+      const original = await this.#originalOf({ ...letter, partition }, reader)
+      const place = original && { topic, partition: partition!, offset: original.offset }
+      const state = place ? await commitStateOf(await this.#call.client(), place) : 'committed'
+      if (state !== 'committed') return UNCOMMITTED[state]
+      const failed = original ?? letter.copy
       if (!failed) return missingRecordText(letter, reader.topicId)
       this.#producer ??= new Producer(await this.#call.client())
       const { key, value, headers } = failed
