@@ -76,7 +76,7 @@ describe('on one broker', () => {
       expect(await (await fixture.worker('b')).fetch()).toBe('0')
     }))
 
-  test('a queue is unloaded when its last session has ended, but not before its back-off', () =>
+  test('a queue is unloaded when its last session has ended, but not before its back-off, which stays over', () =>
     QueueFixture.play({ group: { 'loggerhead.share.retry.backoff.ms': 5_000 } }, async fixture => {
       const { queues, sessions } = fixture.leader.context.shareGroups
       const a = await fixture.worker('a')
@@ -87,6 +87,7 @@ describe('on one broker', () => {
       expect([sessions.size, queues.size, queues.unfinished]).toEqual([0, 1, 1])
       await fixture.cluster.pause(2_000)
       expect([queues.groups.size, queues.size, queues.unfinished]).toEqual([0, 0, 0])
+      expect(await (await fixture.worker('b')).fetch()).toBe('0#2')
     }))
 
   test('a new member sees altered offsets, although an old session has kept the queue loaded', () =>

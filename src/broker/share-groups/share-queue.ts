@@ -45,6 +45,11 @@ export interface ShareQueueContext {
   addUnfinished(records: number): void
   /** Returns whether a group may have lost its position in a partition through a restore. */
   isRecentlyRestored(partition: Partition): boolean
+  /**
+   * Returns a time at which this broker already led a partition. Stored back-offs count from it: those of
+   * its own term were over when the queue ended. Otherwise members that stay briefly would never get a retry.
+   */
+  ledSince(partition: Partition): number
   onEnd(queue: ShareQueue): void
 }
 
@@ -299,7 +304,11 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
       }
       if (this.error) return
       this.#epochs = epochs
-      this.core = new SharePartition(withinLog(state, this.partition), this.group, clock.mono())
+      this.core = new SharePartition(
+        withinLog(state, this.partition),
+        this.group,
+        this.#world.ledSince(this.partition),
+      )
       this.wake()
     } catch (error) {
       if (isRefusal(error)) this.#endAfter(error)

@@ -50,6 +50,8 @@ export class ShareQueues {
   readonly #byPartition = new Map<Partition, Set<ShareQueue>>()
   /** A queue counts for the user whose fetch has loaded it. */
   readonly #owners = new Map<ShareQueue, QuotaOwner>()
+  /** The time of the first load in the present term, on the monotonic clock. */
+  readonly #ledSince = new WeakMap<Partition, number>()
   readonly #quota = new OwnerQuota()
   #unfinished = 0
   #isFull = false
@@ -69,6 +71,7 @@ export class ShareQueues {
       addUnfinished: records => this.#addUnfinished(records),
       isRecentlyRestored: ({ topic, index }) =>
         isRecentlyRestored(cluster.metadata, topic, index, clock.wall()),
+      ledSince: partition => this.#ledSince.getOrInsert(partition, clock.mono()),
       onEnd: one => this.#remove(one),
     }
     const resign = (partition: Partition) => this.#endAll(partition, new KafkaError('NOT_LEADER_OR_FOLLOWER'))
@@ -169,6 +172,7 @@ export class ShareQueues {
   }
 
   #endAll(partition: Partition, error: KafkaError): void {
+    this.#ledSince.delete(partition)
     for (const queue of this.#byPartition.get(partition) ?? []) queue.end(error)
   }
 

@@ -141,7 +141,7 @@ export class SharePartition {
   #changes: StateBatch[] = []
   readonly #givenUp: ArchivedOffsets[] = []
 
-  /** Restores a stored state. Records that were released before wait for their whole back-off again. */
+  /** Restores a stored state. Records that were released before wait for their back-off, from `now`. */
   constructor(stored: StateBatches, group: DeliveryGroup, now: number) {
     this.ranges = new InFlightRanges(stored.startOffset)
     this.#group = group
