@@ -1,6 +1,7 @@
 /** Tests that deleted records leave every file of a log directory, and that no other record does. */
 import { describe, expect, test } from 'vitest'
 import { filesWith } from '../../../test/support/checkers/folder-contents.ts'
+import { SeededRandom } from '../../../test/support/fakes/seeded-random.ts'
 import {
   append,
   cleanerOf,
@@ -13,7 +14,6 @@ import {
   rollWith,
 } from '../../../test/support/fixtures/one-log.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'
