@@ -8,8 +8,8 @@
  * 3. Replicas have a hard state, and partitions have metadata records of their own.
  *
  * The files in `data-folders/all-kinds/` have every kind of state, from a build shortly before the first
- * release. Those in `data-folders/clusters/` have the same state in three brokers of commit 6d82b2ea, of which
- * the first was stopped and the others were killed. `releases.test.ts` opens what the releases have written.
+ * release. Those in `data-folders/clusters/` have the same state in three brokers of commit 6d82b2ea, of
+ * which one was stopped and two were killed. `releases.test.ts` opens what the releases have written.
  *
  * @module-tag system
  */

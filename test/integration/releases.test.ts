@@ -98,7 +98,7 @@ describe.each(readdirSync(RELEASES))('written by %s', release => {
     const { state, written, folder } = await unpack('bucket')
     const fixture = await openBroker(state)
     const { broker, admin } = fixture
-    await loggerhead(`remote restore file://${folder}/archive`, broker.address)
+    await loggerhead(`remote restore file://${folder}/archive ${AT_ANY_AGE}`, broker.address)
     await expectKindsOfBucket(fixture)
     const tiered = Object.entries(written.records).filter(([topic]) => TIERED_TOPICS.includes(topic))
     expect(await readRecords(fixture, TIERED_TOPICS)).toEqual(Object.fromEntries(tiered))
