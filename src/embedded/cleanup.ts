@@ -5,13 +5,14 @@
  * whole segments, and a test usually has only one. So it is done here as if each record had its own.
  */
 import { pause } from '../base/clock.ts'
-import type { RetentionClock } from '../base/retention-clock.ts'
+import type { AgeOf } from '../base/retention-clock.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { readRecords } from '../protocol/record.ts'
 import { batchBytesOf, batchPositions, isControl, lastOffsetOf } from '../protocol/record-batch.ts'
 import { CleaningStoppedError } from '../storage/log/compaction/segment-rewriter.ts'
 import { type Expirable, RetentionScan } from '../storage/log/retention.ts'
+import { findHeldStart } from '../storage/log/retention-hold.ts'
 import type { LedPartition, LiveNodes, LiveReplica } from './live-nodes.ts'
 import { awaitMarkers } from './visible-records.ts'
 
@@ -37,8 +38,13 @@ export function compactTopic(nodes: LiveNodes, name: string): Promise<void> {
 export function applyRetention(nodes: LiveNodes, name: string): Promise<void> {
   return onEachPartition(nodes, name, async ({ partition, context }, replicas) => {
     if (!partition.log.settings.isDeleted) throw wrongPolicy(name, 'delete', 'compact')
+    context.time.read()
+    const findStart = () =>
+      findHeldStart(partition.log, context.time.ageOf, ages => findFirstKept(partition, ages))
+    // The first scan tells which records are old, and the second one sees which of them nobody needs.
+    if (partition.log.settings.waitsForSubscribers) await findStart()
     await context.jobExpiry.runOn(partition)
-    const startOffset = await findFirstKept(partition, context.time)
+    const startOffset = await findStart()
     if (startOffset > partition.logStartOffset) await partition.deleteRecordsBefore(startOffset)
     await untilAll(nodes, replicas, one => one.partition.logStartOffset >= startOffset)
     await onEach(replicas, ({ context, partition }) => context.retention.runOn(partition.log))
@@ -99,14 +105,13 @@ async function closeActiveSegments(nodes: LiveNodes, leader: Partition, replicas
 }
 
 /** Returns the offset of the first record that retention keeps, or else the high watermark. */
-async function findFirstKept(partition: Partition, time: RetentionClock): Promise<number> {
+async function findFirstKept(partition: Partition, ageOf: AgeOf): Promise<number> {
   const { logStartOffset, highWatermark } = partition
   const { settings } = partition.log
   let bytes = 0
   if (settings.retentionBytes >= 0)
     for await (const parts of partsOf(partition, highWatermark)) for (const part of parts) bytes += part.bytes
-  time.read()
-  const scan = new RetentionScan(settings, logStartOffset, bytes, time.ageOf)
+  const scan = new RetentionScan(settings, logStartOffset, bytes, ageOf)
   for await (const parts of partsOf(partition, highWatermark)) if (!parts.every(scan.expires)) break
   return scan.startOffset
 }

@@ -1,4 +1,5 @@
 /** Reads and writes the records of the brokers in this process, without a client. */
+
 import { formatChoices, rejectArgument } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
@@ -9,6 +10,7 @@ import {
   listHeaders,
   type NewRecord,
 } from '../protocol/new-record.ts'
+import { ownTopicConfigsOf } from '../protocol/queue-topics.ts'
 import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
 import { findSchemaTag } from '../schemas/wire-format.ts'
 import type { LiveNodes } from './live-nodes.ts'
@@ -155,7 +157,8 @@ async function identify(nodes: LiveNodes): Promise<BatchOptions> {
 async function createOnUse(nodes: LiveNodes, topic: string): Promise<void> {
   const { cluster, config } = nodes.newest
   if (cluster.metadata.findTopic(topic) || !config.value('auto.create.topics.enable')) return
-  await nodes.onController(({ topicCreation }) => topicCreation.createOnUse(topic))
+  const configs = ownTopicConfigsOf(topic).map(([name, value]) => ({ name, value }))
+  await nodes.onController(({ topicCreation }) => topicCreation.createOnUse(topic, { configs }))
 }
 
 function batchOf(records: readonly EncodedRecord[], nowMs: number, producer: BatchOptions): Buffer {

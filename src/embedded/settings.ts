@@ -48,7 +48,10 @@ export type BrokerSettings = { readonly [N in keyof AllSettings]?: WrittenFor<Al
 /** Topic settings, using Kafka's names, such as `{ 'retention.ms': '7d' }`. */
 export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined } & {
   readonly [N in keyof typeof schemaSettings]?: WrittenFor<(typeof schemaSettings)[N]> | undefined
-} & { readonly 'loggerhead.finished.retention.ms'?: Written<number> | undefined }
+} & {
+  readonly 'loggerhead.finished.retention.ms'?: Written<number> | undefined
+  readonly 'loggerhead.retention.wait'?: 'auto' | 'always' | 'never' | undefined
+}
 
 /**
  * Converts the value of each setting to text, as it would be in `server.properties`. Undefined settings are

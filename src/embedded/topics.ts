@@ -4,6 +4,7 @@ import { rejectArgument, requireOptions } from '../base/arguments.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ConfigResourceCode, type TopicImage } from '../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { isImplicitConfig, ownTopicConfigsOf } from '../protocol/queue-topics.ts'
 import { toPlainNumber } from '../protocol/setting-units.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
@@ -93,10 +94,12 @@ export async function createTopicsOnController(
     partitions,
     replicationFactor: replicas,
     assignments: new Map<number, readonly number[]>(),
-    configs: Object.entries(settingTextsOf(config)).map(([name, value]) => ({
-      name,
-      value: toPlainNumber(name, value),
-    })),
+    configs: [...new Map([...ownTopicConfigsOf(name), ...Object.entries(settingTextsOf(config))])].map(
+      ([name, value]) => ({
+        name,
+        value: toPlainNumber(name, value),
+      }),
+    ),
   }))
   const results = await topicCreation.create(wanted, false)
   for (const [index, result] of results.entries()) {
@@ -136,7 +139,11 @@ function viewOf(nodes: LiveNodes, topic: TopicImage): TopicView {
     name,
     id: topicId,
     isInternal: internalTopics.isInternal(name),
-    config: Object.fromEntries(cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name)),
+    config: Object.fromEntries(
+      [...cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name)].filter(
+        entry => !isImplicitConfig(...entry),
+      ),
+    ),
     partitions: topic.partitions.map((_, partition) => {
       const open = nodes.findPartition(topic, partition) // undefined while the topic is being created
       return {

@@ -1,9 +1,10 @@
 /**
  * The settings of the topics that Loggerhead creates for work that nobody has done yet.
  *
- * Kafka's retention is switched off in them, and only a setting of our own lets jobs expire. So a broker that
- * does not know this setting deletes nothing.
+ * Kafka's retention is switched off in a queue, and only a setting of our own lets jobs expire. So a broker
+ * that does not know this setting deletes nothing. Other topics have Kafka's retention, and only delay it.
  */
+import { isSystemTopic } from './internal/topic-names.ts'
 
 /** The topic setting with the age at which the records expire that all share groups have finished. */
 export const FINISHED_RETENTION = 'loggerhead.finished.retention.ms'
@@ -26,3 +27,22 @@ export const QUEUE_TOPIC_CONFIGS: ReadonlyMap<string, string> = new Map([
   ...KEEP_ALL_CONFIGS,
   [FINISHED_RETENTION, String(BROKER_RETENTION)],
 ])
+
+/** The topic setting with which `retention.ms` spares what a subscription or a share group still needs. */
+export const RETENTION_WAIT = 'loggerhead.retention.wait'
+
+/** The value of `RETENTION_WAIT` that waits unless the topic has a `retention.ms` of its own. */
+const WAIT_BY_DEFAULT = 'auto'
+
+/** Returns the settings with which Loggerhead's own interfaces create a topic, before those of the user. */
+export function ownTopicConfigsOf(topic: string): [name: string, value: string][] {
+  return isSystemTopic(topic) ? [] : [[RETENTION_WAIT, WAIT_BY_DEFAULT]]
+}
+
+/**
+ * Returns whether a setting comes from `ownTopicConfigsOf`. It is not listed, because no user has chosen it,
+ * and because MirrorMaker would pass it to Apache Kafka, which then refuses the topic.
+ */
+export function isImplicitConfig(name: string, value: string | null | undefined): boolean {
+  return name === RETENTION_WAIT && value === WAIT_BY_DEFAULT
+}

@@ -13,7 +13,7 @@ import type { PartitionRules } from '../cluster/partitions/partition.ts'
 import { Compression } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
-import { BROKER_RETENTION, FINISHED_RETENTION } from '../protocol/queue-topics.ts'
+import { BROKER_RETENTION, FINISHED_RETENTION, RETENTION_WAIT } from '../protocol/queue-topics.ts'
 import type { LogSettings, TierSettings } from '../storage/log/log-settings.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
@@ -26,7 +26,7 @@ import {
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { schemaSettings } from './schema-settings.ts'
-import { boolean, invalidValueText, list, long, type Setting } from './setting.ts'
+import { boolean, invalidValueText, list, long, type Setting, string } from './setting.ts'
 import { sourceSettings } from './tiering/source-settings.ts'
 
 export interface TopicSetting<T = unknown> {
@@ -108,6 +108,7 @@ const beyondKafka: Readonly<Record<string, Setting>> = {
   ...sourceSettings,
   [ACCEPTED_LOSS]: long(-1, { min: -1 }),
   [FINISHED_RETENTION]: finishedRetention,
+  [RETENTION_WAIT]: string('never', { oneOf: ['auto', 'always', 'never'] }),
 }
 
 /** Returns whether Apache Kafka lacks a topic setting. DescribeConfigs lists it only where it is set. */
@@ -240,6 +241,7 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
     retentionMs: read('retention.ms'),
     retentionBytes: read('retention.bytes'),
     finishedRetentionMs: finishedRetentionOf(settings, overrides),
+    waitsForSubscribers: waitsForSubscribers(overrides),
     isCompacted,
     isDeleted: read('cleanup.policy').includes('delete'),
     minCompactionLagMs: read('min.compaction.lag.ms'),
@@ -255,6 +257,12 @@ function finishedRetentionOf(settings: SettingsReader, overrides: TopicOverrides
   const own = finishedRetention.parse(overrides.get(FINISHED_RETENTION) ?? '-1')!.value
   const ms = own === BROKER_RETENTION ? topicSettingsReader(settings, new Map())('retention.ms') : own
   return ms >= 0 && ms < Infinity ? ms : undefined
+}
+
+function waitsForSubscribers(overrides: TopicOverrides): boolean {
+  const wait = overrides.get(RETENTION_WAIT)
+  if (overrides.has(FINISHED_RETENTION)) return false
+  return wait === 'always' || (wait === 'auto' && !overrides.has('retention.ms'))
 }
 
 function tierSettingsOf(read: TopicSettingsReader, overrides: TopicOverrides): TierSettings {

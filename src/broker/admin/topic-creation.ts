@@ -12,6 +12,7 @@ import {
   BROKER_RETENTION,
   DEAD_LETTER_CONSENT,
   FINISHED_RETENTION,
+  isImplicitConfig,
   KEEP_ALL_CONFIGS,
 } from '../../protocol/queue-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
@@ -74,7 +75,7 @@ export class TopicCreation implements TopicAdmin {
     charge?: ChargeMutations,
   ): Promise<(TopicImage | KafkaError)[]> {
     const wanted = topics
-      .map(topic => withOwnDefaults(isQueueOnUse(topic) ? this.#asDeclared(topic.name, topic) : topic))
+      .map(topic => withOwnDefaults(isOnUse(topic) ? this.#asDeclared(topic.name, topic) : topic))
       .map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
@@ -181,12 +182,13 @@ export class TopicCreation implements TopicAdmin {
 
 const TIMEOUT_MS = 5_000
 
-/** Returns whether a request is that of `loggerhead/queue`, which stands for a creation on first use. */
-function isQueueOnUse({ partitions, assignments, configs }: RequestedTopic): boolean {
+/** Returns whether a request stands for a creation on first use, by `loggerhead/queue` or the event bus. */
+function isOnUse({ partitions, assignments, configs }: RequestedTopic): boolean {
   const isQueue = configs.some(
     one => one.name === FINISHED_RETENTION && one.value === String(BROKER_RETENTION),
   )
-  return isQueue && partitions === -1 && [...assignments].length === 0
+  const isPlain = configs.length === 1 && isImplicitConfig(configs[0]!.name, configs[0]!.value)
+  return (isQueue || isPlain) && partitions === -1 && [...assignments].length === 0
 }
 
 /** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */

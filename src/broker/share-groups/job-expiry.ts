@@ -1,9 +1,12 @@
 /**
- * Deletes old jobs from the topics that have `loggerhead.finished.retention.ms`. The leader of each partition
- * moves its start as DeleteRecords does, so followers and the bucket need no rule of their own.
+ * Lets old records expire once the share groups and the subscriptions of their topic have finished them:
  *
- * Invariant: the start never passes the start offset of a share group of the topic. It stays where it is if
- * the topic has no share group, if one has not begun the partition, or if any coordinator does not answer.
+ *     loggerhead.finished.retention.ms   the leader moves its start as DeleteRecords does, so followers and
+ *                                        the bucket need no rule of their own
+ *     loggerhead.retention.wait          Kafka's retention deletes, as far as the `RetentionHold` is lifted
+ *
+ * Invariant: neither passes the position of a reader. Nothing expires if a share group has not begun the
+ * partition, or if any coordinator does not answer. The jobs of a queue also wait for its first share group.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
@@ -12,6 +15,7 @@ import { IsolationLevel, type Partition } from '../../cluster/partitions/partiti
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
+import { holdOf } from '../../storage/log/retention-hold.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
 import type { ShareStateClient } from './share-state-client.ts'
 import { findTopicReaders, serveTopicReaders, type TopicReader } from './topic-readers.ts'
@@ -26,12 +30,12 @@ export interface JobExpiryParts extends Pick<BrokerCore, 'config' | 'clock' | 'c
 const DESCRIBED_MAX = 5
 
 export class JobExpiry {
-  /** Names the groups that held the others back in the last round, with the remedy. */
+  /** Names the readers that kept old records in the last round, with the remedy. */
   problem: string | undefined
   readonly #parts: JobExpiryParts
   readonly #work: SchedulingGroup
   readonly #task: BackgroundTask
-  /** The groups that keep old jobs in a partition, although another group has finished these. */
+  /** The readers that keep old records in a partition. */
   readonly #laggards = new Map<Partition, readonly string[]>()
 
   constructor(parts: JobExpiryParts) {
@@ -42,7 +46,7 @@ export class JobExpiry {
     this.#task = parts.tasks.start('job-expiry', { everyMs }, () => this.#round())
   }
 
-  /** Deletes the expired jobs of a partition that this broker leads. Rejects if it cannot tell which. */
+  /** Lets the finished records of a partition that this broker leads expire. Rejects if it cannot tell. */
   async runOn(partition: Partition): Promise<void> {
     const oldEnd = await this.#findOldEnd(partition)
     if (oldEnd === undefined) this.#laggards.delete(partition)
@@ -60,7 +64,7 @@ export class JobExpiry {
     if (cluster.controllerId < 0) return
     const oldEnds = new Map<Partition, number>()
     for (const partitions of [...cluster.partitions.byTopic.values()])
-      for (const partition of partitions.filter(hasExpiringJobs)) {
+      for (const partition of partitions.filter(waitsForReaders)) {
         const oldEnd = await this.#findOldEnd(partition).catch(this.#putOff)
         if (oldEnd !== undefined) oldEnds.set(partition, oldEnd)
         await this.#work.pause()
@@ -79,9 +83,9 @@ export class JobExpiry {
     else this.#task.reportFailure(error)
   }
 
-  /** Returns the end of the jobs that are old enough to expire, or undefined if there are none. */
+  /** Returns the end of the records that are old enough to expire, or undefined if there are none. */
   async #findOldEnd(partition: Partition): Promise<number | undefined> {
-    if (!hasExpiringJobs(partition)) return undefined
+    if (!hasExpiringJobs(partition)) return heldEndOf(partition)
     const { time } = this.#parts
     const { highWatermark } = partition
     const retentionMs = partition.log.settings.finishedRetentionMs!
@@ -100,33 +104,60 @@ export class JobExpiry {
   }
 
   async #expire(partition: Partition, oldEnd: number, readers: Map<string, TopicReader[]>): Promise<void> {
-    const { cluster, states } = this.#parts
-    const { topicId, index } = partition
+    const { topicId, index, log } = partition
+    const own = readers.get(topicId) ?? []
     const ends = new Map<string, number>()
-    for (const { groupId } of readers.get(topicId) ?? []) {
-      // The start offset is −1 until the group has begun the partition.
-      const { startOffset } = await states.call('summarize', { groupId, topicId, partition: index }, {})
-      ends.set(groupId, Math.min(Math.max(startOffset, partition.logStartOffset), oldEnd))
+    for (const reader of own) {
+      const [name, position] = await this.#positionOf(reader, index)
+      ends.set(name, Math.min(Math.max(position, partition.logStartOffset), oldEnd))
     }
-    const furthest = Math.max(partition.logStartOffset, ...ends.values())
-    const gaps = cluster.metadata.gaps.of(topicId, index)
-    const laggards = ends.keys().filter(groupId => offsetsBetween(ends.get(groupId)!, furthest, gaps) > 0)
+    const isQueue = hasExpiringJobs(partition)
+    // A backlog is the purpose of a queue, so only a reader that is behind another one is worth a warning.
+    const furthest = isQueue ? Math.max(partition.logStartOffset, ...ends.values()) : oldEnd
+    const gaps = this.#parts.cluster.metadata.gaps.of(topicId, index)
+    const laggards = ends.keys().filter(name => offsetsBetween(ends.get(name)!, furthest, gaps) > 0)
     this.#laggards.set(partition, [...laggards])
     const finishedEnd = Math.min(furthest, ...ends.values())
-    if (finishedEnd > partition.logStartOffset) await partition.deleteRecordsBefore(finishedEnd)
+    if (isQueue && !own.some(reader => 'groupId' in reader)) return
+    if (!isQueue) holdOf(log).freeEnd = finishedEnd
+    else if (finishedEnd > partition.logStartOffset) await partition.deleteRecordsBefore(finishedEnd)
+  }
+
+  /** Returns the name of a reader for a warning, and the first offset that it has not finished. */
+  async #positionOf(reader: TopicReader, partition: number): Promise<[name: string, position: number]> {
+    if (!('groupId' in reader)) return [`subscription "${reader.name}"`, reader.offsets[partition] ?? 0]
+    // The start offset is −1 until the group has begun the partition.
+    const { startOffset } = await this.#parts.states.call('summarize', { ...reader, partition }, {})
+    return [`group ${JSON.stringify(reader.groupId)}`, startOffset]
   }
 
   #describe(): void {
     const found = new Set<string>()
-    for (const [{ topic }, groupIds] of this.#laggards)
-      for (const groupId of groupIds) found.add(`group ${JSON.stringify(groupId)} in ${topic}`)
+    for (const [{ topic }, readers] of this.#laggards)
+      for (const reader of readers) found.add(`${reader} in ${topic}`)
     const named = [...found].sort().slice(0, DESCRIBED_MAX).join(', ')
     const more = found.size > DESCRIBED_MAX ? ` and ${found.size - DESCRIBED_MAX} more` : ''
-    const remedy = 'Start its workers, or delete it if it is no longer used: loggerhead group delete NAME'
+    const remedy =
+      'Start its workers or repair its sink, or delete it if it is no longer used: loggerhead group delete ' +
+      'NAME, or loggerhead subscription delete NAME'
     this.problem = named
-      ? `old jobs that other groups have finished cannot expire, because they wait for ${named}${more}. ${remedy}`
+      ? `old records cannot expire, because they wait for ${named}${more}. ${remedy}`
       : undefined
   }
+}
+
+function waitsForReaders(partition: Partition): boolean {
+  return partition.log.settings.waitsForSubscribers || hasExpiringJobs(partition)
+}
+
+/** Returns the end of the records that Kafka's retention would have deleted, or undefined without any. */
+function heldEndOf({ log, replica, logStartOffset }: Partition): number | undefined {
+  if (!log.settings.waitsForSubscribers) return undefined
+  const hold = holdOf(log)
+  if (replica.isServing && hold.oldEnd > logStartOffset) return hold.oldEnd
+  // A follower may lose these records, and get others at their offsets.
+  Object.assign(hold, { oldEnd: 0, freeEnd: 0 })
+  return undefined
 }
 
 function hasExpiringJobs({ log: { settings }, replica, logStartOffset, highWatermark }: Partition): boolean {

@@ -1,5 +1,6 @@
 /**
- * Finds the share groups of some topics, by asking the leader of every partition of `__consumer_offsets`.
+ * Finds the share groups and the subscriptions of some topics, by asking the leader of every partition of
+ * `__consumer_offsets` and `__push_state`.
  *
  * Invariant: the result is complete, or there is none. A coordinator that is down, loading or replaced fails
  * the search, and so does a broker of an earlier version, which lacks the method.
@@ -10,19 +11,25 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { ShareGroup } from '../../coordinator/groups/share/share-group.ts'
 import { CALLS_AT_ONCE } from '../../coordinator/groups/share/share-states.ts'
-import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { peerMethod } from '../../protocol/peer-method.ts'
+import {
+  positionsMethod,
+  type SubscriptionPositions,
+} from '../../protocol/internal/subscription-positions.ts'
+import { GROUP_TOPIC, PUSH_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { type PeerMethod, peerMethod } from '../../protocol/peer-method.ts'
 
 /** The names of some topics, by their ids. */
 type Topics = readonly (readonly [topicId: string, name: string])[]
 
-export interface TopicReader {
+export type TopicReader = GroupReader | SubscriptionPositions
+
+interface GroupReader {
   readonly groupId: string
   readonly topicId: string
 }
 
 const TIMEOUT_MS = 5_000
-const readersMethod = peerMethod<Topics, TopicReader[]>('share-groups.findReaders', {
+const readersMethod = peerMethod<Topics, GroupReader[]>('share-groups.findReaders', {
   idempotency: 'read-only',
 })
 
@@ -31,7 +38,7 @@ export function serveTopicReaders(cluster: Cluster, groups: GroupCoordinator, wo
   cluster.leaders.handle(readersMethod, async ({ index }, topics) => {
     const coordinator = groups.runtime.require(index)
     await coordinator.confirm()
-    const readers: TopicReader[] = []
+    const readers: GroupReader[] = []
     for (const { group } of [...groups.runtime.require(index).groups()]) {
       if (!(group instanceof ShareGroup)) continue
       // A group takes some time to notice a topic that was created after it had subscribed.
@@ -44,15 +51,21 @@ export function serveTopicReaders(cluster: Cluster, groups: GroupCoordinator, wo
   })
 }
 
-export async function findTopicReaders(
+export async function findTopicReaders(cluster: Cluster, topics: Topics): Promise<TopicReader[]> {
+  const groups = await askLeaders(cluster, GROUP_TOPIC, readersMethod, topics)
+  return [...groups, ...(await askLeaders(cluster, PUSH_STATE_TOPIC, positionsMethod, topics))]
+}
+
+async function askLeaders<Reader>(
   { leaders, metadata }: Cluster,
+  topic: string,
+  method: PeerMethod<Topics, Reader[]>,
   topics: Topics,
-): Promise<TopicReader[]> {
-  const indexes = metadata.findTopic(GROUP_TOPIC)?.partitions.keys() ?? []
-  const parts: TopicReader[][] = []
+): Promise<Reader[]> {
+  const indexes = metadata.findTopic(topic)?.partitions.keys() ?? []
+  const parts: Reader[][] = []
   await forEachConcurrently(CALLS_AT_ONCE, indexes, async index => {
-    const options = { timeoutMs: TIMEOUT_MS }
-    parts.push(await leaders.call({ topic: GROUP_TOPIC, index }, readersMethod, topics, options))
+    parts.push(await leaders.call({ topic, index }, method, topics, { timeoutMs: TIMEOUT_MS }))
   })
   return parts.flat()
 }

@@ -8,6 +8,8 @@ export const GROUP_TOPIC = '__consumer_offsets'
 export const TRANSACTION_TOPIC = '__transaction_state'
 /** Topic whose partitions are the logs of the share coordinators (KIP-932). */
 export const SHARE_STATE_TOPIC = '__share_group_state'
+/** The topic with the subscriptions and the mirrors of the event bus. */
+export const PUSH_STATE_TOPIC = '__push_state'
 /** The topic with the log of the key-value store, or of its first region. Clients can only read it. */
 export const KV_TOPIC = '__kv'
 /** The topic with the logs of all regions but the first, once the store is split. */

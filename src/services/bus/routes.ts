@@ -9,6 +9,7 @@ import { streamRoutes } from './http/stream-routes.ts'
 import { mirrorRemotes, mirrorRoutes } from './mirror/mirror-routes.ts'
 import { mirrorKind } from './mirror/mirrors.ts'
 import { PROXY_REMOTES } from './proxy/consumer-routes.ts'
+import { subscriptionPositions } from './push/positions.ts'
 import { subscriptionRemotes, subscriptionRoutes } from './push/routes.ts'
 import { subscriptionKind } from './push/subscription-worker.ts'
 import type { WorkerKind } from './state/worker-supervisor.ts'
@@ -27,6 +28,7 @@ export const REMOTES: readonly RemoteMethod[] = [
   ...mirrorRemotes,
   ...PROXY_REMOTES,
   ...subscriptionRemotes,
+  subscriptionPositions,
 ]
 
 /** The kinds of workers whose records are in `__push_state`. */

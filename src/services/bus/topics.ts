@@ -1,10 +1,11 @@
 /** The internal topic of the event bus. Like `definition`, this file is loaded by every start. */
+import { PUSH_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { ServiceTopic } from '../service.ts'
 
 /** The subscriptions and the mirrors. The leader of a partition runs those that have their records in it. */
 export const stateTopic = {
   kind: 'internal topic',
-  name: '__push_state',
+  name: PUSH_STATE_TOPIC,
   placement: 'some brokers',
   create: (_config, _hosts, brokers) => ({
     partitions: 6,

@@ -22,6 +22,8 @@ export interface LogSettings {
   retentionBytes: number
   /** The age at which records expire that all share groups have finished. Undefined means never. */
   finishedRetentionMs?: number | undefined
+  /** Whether records that are too old stay until their subscribers have them; see `retention-hold`. */
+  waitsForSubscribers?: boolean
   isCompacted: boolean
   /** Set for a blob log. Its index decides which records compaction removes, and Kafka's rules do not. */
   isIndexed?: boolean
@@ -61,6 +63,7 @@ export const DEFAULT_LOG_SETTINGS: LogSettings = {
   syncEveryRecords: 1,
   syncEveryMs: Number.POSITIVE_INFINITY,
   retentionMs: 7 * 24 * 3600_000,
+  waitsForSubscribers: false,
   retentionBytes: -1,
   isCompacted: false,
   isDeleted: true,

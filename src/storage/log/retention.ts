@@ -15,6 +15,7 @@ import type { AgeOf } from '../../base/retention-clock.ts'
 import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
+import { findHeldStart } from './retention-hold.ts'
 import { largestTimestampOf } from './timestamp-search.ts'
 
 export interface SegmentExpiry {
@@ -58,11 +59,16 @@ export async function findExpiredSegments(
     // The start of a queue moves without this scan. Its last jobs must leave the disk even if no more come.
     if (settings.finishedRetentionMs !== undefined && log.startOffset === log.endOffset)
       return { startOffset: log.startOffset, needsRoll: (log.active?.sizeBytes ?? 0) > 0 }
-    return findExpiredBelow(Number.POSITIVE_INFINITY, settings.retentionBytes, log, ageOf, firstSeen)
+    const scan = (ages: AgeOf) => findExpiredBelow(Infinity, settings.retentionBytes, log, ages, firstSeen)
+    if (!settings.waitsForSubscribers) return scan(ageOf)
+    return expiryAt(log, await findHeldStart(log, ageOf, async ages => (await scan(ages)).startOffset))
   }
   const bytesMax = isUrgent ? 0 : settings.tier.local.retentionBytes
   const expired = await findExpiredBelow(tier.copiedEnd, bytesMax, log, ageOf, firstSeen)
-  const startOffset = Math.max(expired.startOffset, Math.min(tier.startOffset, log.committedEnd))
+  return expiryAt(log, Math.max(expired.startOffset, Math.min(tier.startOffset, log.committedEnd)))
+}
+
+function expiryAt(log: PartitionLog, startOffset: number): SegmentExpiry {
   return { startOffset, needsRoll: startOffset === log.endOffset && (log.active?.sizeBytes ?? 0) > 0 }
 }
 

@@ -11,13 +11,23 @@ import type { AgeOf } from '../../base/retention-clock.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { type Expirable, RetentionScan, retainedFromMs } from '../../storage/log/retention.ts'
+import { findHeldStart } from '../../storage/log/retention-hold.ts'
 import { bytesFrom } from '../format/upload.ts'
 
 /**
  * Returns the new start, which may be the present one. `remote` divides the record's part of the partition.
  * If it is coarse, the result is lower than it could be, and never higher.
  */
-export async function findRetentionStart(
+export function findRetentionStart(
+  log: PartitionLog,
+  record: TierRecord,
+  remote: readonly Expirable[],
+  ageOf: AgeOf,
+): Promise<number> {
+  return findHeldStart(log, ageOf, ages => findFirstKept(log, record, remote, ages))
+}
+
+async function findFirstKept(
   log: PartitionLog,
   record: TierRecord,
   remote: readonly Expirable[],

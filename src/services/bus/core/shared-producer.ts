@@ -11,8 +11,11 @@
 import { LRUCache } from 'lru-cache'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
+import { createOwnTopics } from '../../../client/own-topics.ts'
 import { type OutgoingRecord, Producer, sizeOfAll } from '../../../client/producer.ts'
+import { isTemporary } from '../../../client/retry.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { accessDeniedOf, onTopic } from '../../api/rights.ts'
@@ -116,9 +119,10 @@ export class SharedProducer {
 
   /**
    * Returns a topic to which a user may write. As for a Kafka producer, an unknown topic is created if
-   * `auto.create.topics.enable` and the user's rights allow it. Rejects with a `KafkaError`.
+   * `auto.create.topics.enable` and the user's rights allow it. With `isOwn`, its events then wait for
+   * their subscribers. Rejects with a `KafkaError`.
    */
-  async requireTopic(principal: Principal, name: string): Promise<TopicImage> {
+  async requireTopic(principal: Principal, name: string, { isOwn = false } = {}): Promise<TopicImage> {
     const host = this.#host
     const lack = accessDeniedOf(onTopic(name, AclOperation.WRITE), { host, principal })
     if (lack) throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', lack.message)
@@ -126,7 +130,12 @@ export class SharedProducer {
     if (known) return known
     const client = await host.topics.client(principal)
     const allowCreate = host.settings.value('auto.create.topics.enable')
-    await client.requireTopic(name, { allowCreate }).finally(() => client.close())
+    try {
+      if (isOwn && allowCreate && !isSystemTopic(name)) await createOwnTopic(client, name)
+      await client.requireTopic(name, { allowCreate })
+    } finally {
+      await client.close()
+    }
     const created = host.unchecked.findTopic(name)
     if (!created) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
     return created
@@ -219,6 +228,15 @@ export class SharedProducer {
     this.#bytes += bytes
     session.bytes += bytes
   }
+}
+
+/** Leaves a final refusal to the lookup that follows, which explains it as it does for a producer. */
+function createOwnTopic(client: KafkaClient, name: string): Promise<void> {
+  return client.retry(async () => {
+    const topic = { name, partitions: -1, replicationFactor: -1, configs: new Map() }
+    const { error } = (await createOwnTopics(client, [topic]))[0]!
+    if (error && isTemporary(error)) throw error
+  })
 }
 
 export function unknownPartition({ name, partitions }: TopicImage, partition: number): KafkaError {

@@ -175,7 +175,7 @@ async function publish(
 ): Promise<v.InferOutput<typeof Stored>[]> {
   const { bus, host, principal } = call
   const producer = bus.part(SharedProducer)
-  const topic = await producer.requireTopic(principal, input.topic)
+  const topic = await producer.requireTopic(principal, input.topic, { isOwn: true })
   if (input.partition !== undefined && !topic.partitions[input.partition])
     throw unknownPartition(topic, input.partition)
   const commonKey = input.key === undefined ? null : Buffer.from(input.key)

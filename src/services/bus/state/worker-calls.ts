@@ -74,14 +74,10 @@ export function workerList<Kind extends BusWorker, Input extends object, Row>(
   const served = leaderMethod(
     `${kind.name}.${method}`,
     { idempotency: 'read-only' },
-    async (input: Input, bus, partition) => {
-      const owner = await ownerOf(bus, partition)
-      await owner.confirm()
-      return owner
-        .workersOf(kind)
+    async (input: Input, bus, partition) =>
+      (await workersAt(bus, kind, partition))
         .map(worker => rowOf(worker, input))
-        .filter(row => row !== undefined)
-    },
+        .filter(row => row !== undefined),
   )
   async function call(bus: Bus, input: Input): Promise<Row[]> {
     const parts = Array.from({ length: await countPartitions(bus, false) }, (_, partition) =>
@@ -90,6 +86,17 @@ export function workerList<Kind extends BusWorker, Input extends object, Row>(
     return (await Promise.all(parts)).flat()
   }
   return { ...served, call }
+}
+
+/** Returns all workers of a kind in a partition. Rejects unless this broker is sure that it runs them. */
+export async function workersAt<Kind extends BusWorker>(
+  bus: Bus,
+  kind: WorkerKind<Kind>,
+  partition: number,
+): Promise<Kind[]> {
+  const owner = await ownerOf(bus, partition)
+  await owner.confirm()
+  return owner.workersOf(kind)
 }
 
 async function countPartitions({ host }: Bus, creates: boolean): Promise<number> {

@@ -3,8 +3,9 @@
 import * as v from 'valibot'
 import type { KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { createOwnTopics } from '../../../client/own-topics.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
-import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
+import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { toPlainNumber } from '../../../protocol/setting-units.ts'
 import { AclOperation } from '../../../security/acl.ts'
@@ -93,7 +94,7 @@ export const topicRoutes = {
     serve({ name, partitions = -1, replicas: replicationFactor = -1, configs: pairs }, call) {
       const configs = new Map(pairs.map(({ name, value }) => [name, toPlainNumber(name, value)]))
       return changeTopic(call, client =>
-        createTopics(client, [{ name, partitions, replicationFactor, configs }]),
+        createOwnTopics(client, [{ name, partitions, replicationFactor, configs }]),
       )
     },
   }),
