@@ -8,8 +8,9 @@ import { alterConfigs } from '../client/admin/configs.ts'
 import { alterQuotas } from '../client/admin/quotas.ts'
 import { setPassword } from '../client/admin/users.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
+import { createOwnTopics } from '../client/own-topics.ts'
 import { isTemporary } from '../client/retry.ts'
-import { createTopics, growTopics } from '../client/topics.ts'
+import { growTopics } from '../client/topics.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
 import { AclOperation } from '../security/acl.ts'
@@ -90,7 +91,7 @@ async function send(target: ApplyTarget, batch: ApplyStep[], validateOnly: boole
   switch (step.action) {
     case 'create-topic': {
       const topics = (batch as StepOf<'create-topic'>[]).map(({ topic }) => topic)
-      const results = await createTopics(client, topics, options)
+      const results = await createOwnTopics(client, topics, options)
       const errors = new Map(results.map(({ topic, error }) => [topic, error]))
       return topics.map(topic => errors.get(topic.name))
     }

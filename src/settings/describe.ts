@@ -1,5 +1,6 @@
 /** Describes the settings of each type of resource, as Kafka 4.4 reports them in DescribeConfigs. */
 
+import { isImplicitConfig } from '../protocol/queue-topics.ts'
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'
@@ -81,7 +82,9 @@ export function describeTopicConfigs(
   overrides: TopicOverrides,
   defaults: readonly DescribedConfig[] = [],
 ): DescribedConfig[] {
-  const beyondKafka = [...overrides.keys()].filter(isBeyondKafka)
+  const beyondKafka = [...overrides.keys()].filter(
+    name => isBeyondKafka(name) && !isImplicitConfig(name, overrides.get(name)),
+  )
   return [...Object.keys(topicSettings), ...beyondKafka].map((name, index) => {
     const shared = defaults[index]
     if (shared && !overrides.has(name)) return shared

@@ -16,6 +16,7 @@ import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../../
 import { findGroup, listGroups } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type OffsetBounds, readBounds } from '../../../client/offsets.ts'
+import { createOwnTopics } from '../../../client/own-topics.ts'
 import { scheduleTopicOf } from '../../../client/queue/schedules/schedule-topic.ts'
 import {
   type AdminNewTopic,
@@ -31,6 +32,7 @@ import {
 } from '../../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
+import { isImplicitConfig } from '../../../protocol/queue-topics.ts'
 import { isSchemaSetting } from '../../../settings/schema-settings.ts'
 import { topicSettings } from '../../../settings/topic-settings.ts'
 import type { ClusterRun } from '../../connect/cluster-flags.ts'
@@ -242,7 +244,9 @@ async function newTopicOf(
   const replicationFactor = await inheritedFactorOf(client, name, targetNodesOf(topic.partitions[0]!).length)
   const stored = [...primary.metadata.configsOf(ConfigResourceCode.TOPIC, topic.name)].filter(
     ([key, value]) =>
-      !NOT_COPIED.test(key) && !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
+      !NOT_COPIED.test(key) &&
+      !isImplicitConfig(key, value) &&
+      !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
   )
   const oldDefaults = primary.metadata.configsOf(ConfigResourceCode.BROKER, '')
   const inherited = RETAINING.flatMap(key => {
@@ -263,7 +267,7 @@ function describeNew({ name, replicationFactor, configs }: AdminNewTopic): strin
 }
 
 async function create({ client, terminal, options }: Run, wanted: AdminNewTopic) {
-  const [created] = await createTopics(client, [wanted], { validateOnly: options.dryRun === true })
+  const [created] = await createOwnTopics(client, [wanted], { validateOnly: options.dryRun === true })
   if (created!.error?.error === 'INVALID_CONFIG')
     terminal.note('--topic-config NAME=VALUE overrides a setting')
   if (created!.error) throw created!.error
