@@ -12,10 +12,10 @@ const declarations = listFiles()
   .map(([, name]) => name!)
 const isLiteral = (name: string) => name.startsWith("'")
 const methods: PeerMethod[] = declarations
-  .filter(isLiteral)
+  .filter(name => isLiteral(name) && !name.startsWith("'bus."))
   .map(name => peerMethod(name.slice(1, -1) as never))
 
-// The bus computes its names.
+// The bus computes most of its names.
 const collector = { handle: (method: PeerMethod) => methods.push(method) }
 for (const remote of REMOTES)
   remote.register({ host: { peers: collector, leaders: collector } } as unknown as Bus)
@@ -34,6 +34,7 @@ test('the list has every method', () => {
       "blob-log.usage",
       "blob-log.write",
       "bus.appendOnce",
+      "bus.findPartitionCounts",
       "bus.holdHistory",
       "bus.mirror.delete",
       "bus.mirror.describe",
@@ -51,6 +52,7 @@ test('the list has every method', () => {
       "bus.subscription.flows",
       "bus.subscription.list",
       "bus.subscription.pause",
+      "bus.subscription.positions",
       "bus.subscription.put",
       "bus.subscription.redrive",
       "bus.subscription.replay",

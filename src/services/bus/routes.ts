@@ -2,6 +2,7 @@
 import type { Routes } from '../router.ts'
 import type { RemoteMethod } from './core/remote.ts'
 import type { BusRoute } from './core/route.ts'
+import { findPartitionCounts } from './http/added-partitions.ts'
 import { appendAtLeader } from './http/idempotency.ts'
 import { publishRoutes } from './http/publish.ts'
 import { queueRoutes, settleReceipts } from './http/queues.ts'
@@ -24,6 +25,7 @@ export const BUS_ROUTES: Routes<BusRoute> = {
 
 export const REMOTES: readonly RemoteMethod[] = [
   appendAtLeader,
+  findPartitionCounts,
   settleReceipts,
   ...mirrorRemotes,
   ...PROXY_REMOTES,

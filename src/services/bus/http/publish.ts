@@ -13,6 +13,7 @@
  */
 import * as v from 'valibot'
 import type { HttpRequest } from '../../../base/http/http.ts'
+import { partitionOfKey } from '../../../client/murmur2.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { InvalidRecordsError } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/record.ts'
@@ -35,7 +36,8 @@ import {
   recordOfEvent,
   STRUCTURED_TYPE,
 } from '../events/cloud-event.ts'
-import { appendOnce, markRecords, RECORDS_MAX } from './idempotency.ts'
+import { AddedPartitions } from './added-partitions.ts'
+import { appendOnce, markRecords, RECORDS_MAX, requestIdOf } from './idempotency.ts'
 
 const BODY_SETTING = 'loggerhead.events.request.max.bytes'
 
@@ -181,10 +183,24 @@ async function publish(
   const commonKey = input.key === undefined ? null : Buffer.from(input.key)
   const spareKey = idempotencyKey === undefined ? null : Buffer.from(idempotencyKey)
   const timestamp = host.clock.wall()
+  const isSpread = idempotencyKey !== undefined && input.partition === undefined
+  const partitionOf = ({ key }: Content, count: number) =>
+    partitionOfKey(key ?? commonKey ?? spareKey!, count)
+  const firstCount = isSpread
+    ? await bus
+        .part(AddedPartitions)
+        .findFirstCount(topic, requestIdOf(principal.user, idempotencyKey), count =>
+          contents.map(content => partitionOf(content, count)),
+        )
+    : undefined
+  const partitionCount = isSpread ? (firstCount ?? topic.partitions.length) : undefined
   const byPartition = new Map<number, Part>()
-  for (const [index, { key: ownKey, value, headers }] of contents.entries()) {
-    const key = ownKey ?? commonKey
-    const partition = input.partition ?? producer.partitionOf(topic, key ?? spareKey)
+  for (const [index, content] of contents.entries()) {
+    const { value, headers } = content
+    const key = content.key ?? commonKey
+    const partition =
+      input.partition ??
+      (partitionCount ? partitionOf(content, partitionCount) : producer.partitionOf(topic, key))
     if (!byPartition.has(partition)) byPartition.set(partition, { partition, indexes: [], records: [] })
     const part = byPartition.get(partition)!
     part.indexes.push(index)
@@ -197,7 +213,14 @@ async function publish(
   const append = ({ partition, records }: Part) =>
     idempotencyKey === undefined
       ? producer.append(principal, topic, partition, records)
-      : appendOnce(bus, { principal, topic: topic.name, partition, payload: buildBatch(records) })
+      : appendOnce(bus, {
+          principal,
+          topic: topic.name,
+          partition,
+          payload: buildBatch(records),
+          partitionCount,
+          isRetry: firstCount !== undefined,
+        })
   return placesOf(parts, await Promise.allSettled(parts.map(append)), host)
 }
 
