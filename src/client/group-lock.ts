@@ -7,17 +7,22 @@
  */
 import { KafkaError } from '../protocol/errors.ts'
 import { GroupMembership, SHORT_SESSION } from './group-membership.ts'
+import { commitOffsets, type PartitionOffset } from './group-offsets.ts'
 import { findGroup } from './groups.ts'
 import type { KafkaClient } from './kafka-client.ts'
+
+const REBALANCING = ['REBALANCE_IN_PROGRESS', 'ILLEGAL_GENERATION']
 
 export interface GroupLock {
   /** Asks the coordinator, and rejects if the lock is lost. */
   requireHeld(): Promise<void>
+  /** Commits offsets to the lock's group. Rejects if the lock is lost. */
+  commit(offsets: readonly PartitionOffset[]): Promise<void>
   /** Never rejects. */
   release(): Promise<void>
 }
 
-/** Resolves when the caller holds the lock. Calls `waiting` once if another process has it. */
+/** Resolves when the caller holds the lock. Calls `waiting`, which may throw, if another one has it. */
 export async function acquireGroupLock(
   shared: KafkaClient,
   group: string,
@@ -52,6 +57,17 @@ export async function acquireGroupLock(
       const { members = [] } = (await findGroup(shared, group)) ?? {}
       if (!members.some(({ memberId }) => memberId === holder))
         throw new KafkaError('UNKNOWN_MEMBER_ID', `the lock ${group} has expired, so this run has stopped`)
+    },
+    async commit(offsets) {
+      for (const pauses = shared.pauses(); ;) {
+        try {
+          return await commitOffsets(shared, group, offsets, { ...membership.committer, memberId: holder })
+        } catch (error) {
+          // Each process that asks for the lock begins a new generation.
+          const isRebalancing = error instanceof KafkaError && REBALANCING.includes(error.error)
+          if (!isRebalancing || !(await pauses.next())) throw error
+        }
+      }
     },
     release,
   }

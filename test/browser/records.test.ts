@@ -86,7 +86,9 @@ test('an edit keeps line ends, and bytes that are no text', async ({ site }) => 
 })
 
 test('a user with few rights sends dead letters back, and reads why one stays', async ({ site }) => {
-  const users = { ann: ['READ TOPIC letters', 'WRITE TOPIC orders'] } as const
+  const users = {
+    ann: ['READ TOPIC letters', 'WRITE TOPIC orders', 'READ GROUP letters.redrive.lock'],
+  } as const
   const broker = await site.broker({ topics: ['orders', 'payroll', 'letters'], users })
   const letterOf = (topic: string, value: string) => ({ value, headers: { '__connect.errors.topic': topic } })
   await broker.produce('letters', [

@@ -3,9 +3,11 @@
  * the metadata has the state. They do not expire, because their owner would then repeat or miss work.
  */
 
-/** The groups of mirrors, and of the notifications of buckets. */
-const OWN_GROUP = /^mirror\.|^__bucket\./
+export const CHECKPOINT_OFFSET = -1
+
+/** The groups of mirrors, of the notifications of buckets, and of dead letters that were sent back. */
+const OWN_GROUP = /^mirror\.|^__bucket\.|\.redrive\.lock$/
 
 export function isCheckpoint(group: string, offset: number): boolean {
-  return offset === -1 && OWN_GROUP.test(group)
+  return offset === CHECKPOINT_OFFSET && OWN_GROUP.test(group)
 }

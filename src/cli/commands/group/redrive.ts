@@ -4,6 +4,7 @@
  * The letters stay where they are. A bookmark says which of them were sent: the start offsets of the share
  * group `GROUP.redrive`, which never expire, unlike committed offsets. It moves only after the new records
  * are stored. So a second run sends only newer letters, and a crash can repeat a record but not lose one.
+ * Letters that the console has sent back are in `SentLetters`, and are left out.
  * Runs take turns, through the lock `GROUP.redrive.lock`. A transaction would not do: by default, a share
  * group also gets the records of an aborted one.
  */
@@ -18,6 +19,7 @@ import { PartitionFetcher, type ReadBatch } from '../../../client/partition-fetc
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
 import { commitStateOf, UNCOMMITTED } from '../../../client/records/commit-state.ts'
 import { isUnverified, missingRecordText } from '../../../client/records/dead-letter.ts'
+import { redriveBookmarkOf, redriveLockOf, SentLetters } from '../../../client/records/sent-letters.ts'
 import { LETTER_TOPIC } from '../../../client/share/group-defaults.ts'
 import { defaultDeadLetterTopicOf } from '../../../client/share/job-topics.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'
@@ -54,7 +56,7 @@ export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: strin
   if (options.to === letterTopic) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
   if (options.dry) return sendLetters(run, group, letterTopic)
   const waiting = () => terminal.note(`waiting for another redrive of ${group} to finish`)
-  const lock = await acquireGroupLock(client, `${group}.redrive.lock`, waiting)
+  const lock = await acquireGroupLock(client, redriveLockOf(group), waiting)
   try {
     await sendLetters(run, group, letterTopic, lock)
   } finally {
@@ -79,7 +81,7 @@ async function sendLetters(
   lock?: GroupLock,
 ) {
   const { client, terminal, options } = run
-  const bookmark = `${group}.redrive`
+  const bookmark = redriveBookmarkOf(group)
   const sent = new Map(
     (await fetchShareOffsets(client, bookmark)).map(one => [topicPartitionKey(one), one.offset]),
   )
@@ -102,8 +104,8 @@ async function sendLetters(
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
   for await (const batch of new PartitionFetcher(client, positions, { isolation }).batches()) {
     await lock?.requireHeld()
-    await redrive.send(batch)
-    const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
+    const { endOffset, offset } = positions.find(({ partition }) => partition === batch.partition)!
+    await redrive.send(batch, await SentLetters.read(client, group, batch, offset))
     await moveBookmark([{ ...batch, offset: Math.min(batch.nextOffset, endOffset) }])
   }
   const counts = [...redrive.counts.values()]
@@ -151,9 +153,14 @@ class Redrive {
   }
 
   /** Resolves when the records of these letters are stored. */
-  async send({ records }: ReadBatch): Promise<void> {
+  async send({ records }: ReadBatch, sentByConsole: SentLetters): Promise<void> {
     const { group, topics, to, unverified } = this.#task
-    const letters = records.flatMap(record => deadLetterOfGroup(record, group) ?? [])
+    const letters: GroupDeadLetter[] = []
+    for (const record of records) {
+      const letter = deadLetterOfGroup(record, group)
+      if (letter && sentByConsole.has(record.offset)) this.#seen.add(identityOf(letter))
+      else if (letter) letters.push(letter)
+    }
     for (const letter of letters.filter(({ topic }) => topics.has(topic))) {
       await this.#check(to ?? letter.topic)
       // A skipped letter is behind the bookmark, so the user must choose before the run goes on.

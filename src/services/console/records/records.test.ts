@@ -624,7 +624,13 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
     {
       users: {
         bob: ['READ TOPIC letters', 'READ TOPIC orders'],
-        ann: ['READ TOPIC letters', 'READ TOPIC orders', 'WRITE TOPIC orders', 'DESCRIBE TOPIC secret'],
+        ann: [
+          'READ TOPIC letters',
+          'READ TOPIC orders',
+          'WRITE TOPIC orders',
+          'DESCRIBE TOPIC secret',
+          'READ GROUP letters.redrive.lock',
+        ],
       },
     },
   ))

@@ -25,6 +25,7 @@ import { accessDeniedOf, onTopic } from '../../api/rights.ts'
 import { SchemaRegistry } from '../../registry/contract.ts'
 import { httpStatusOfError } from '../../router.ts'
 import { type ConsoleCall, route } from '../route.ts'
+import { LetterLedger } from './letter-ledger.ts'
 import { RECORD_ADDRESS, type RecordAddress, requireRecord, topicInput } from './record-address.ts'
 import { TopicScanner } from './topic-scanner.ts'
 
@@ -153,7 +154,8 @@ export const sendingRoutes = {
     right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
     async serve({ topic, letters }, call) {
       const reader = await TopicScanner.open(call, topic)
-      const sender = new LetterSender(call)
+      await using ledger = new LetterLedger(call, topic)
+      const sender = new LetterSender(call, ledger)
       const unsent: { partition: number; offset: number; reason: string }[] = []
       let sent = 0
       for (const [partition, some] of Map.groupBy(letters, letter => letter.partition)) {
@@ -162,7 +164,7 @@ export const sendingRoutes = {
         )
         try {
           for await (const record of reader.records(copyTask, { partition, offsets: [...reasons.keys()] })) {
-            const reason = await sender.send(record)
+            const reason = await sender.send(partition, record)
             if (reason) reasons.set(record.offset, reason)
             else sent += Number(reasons.delete(record.offset))
           }
@@ -218,15 +220,17 @@ async function contentsOf(
 /** Sends one letter after another, so that a refusal concerns only its own letter. */
 class LetterSender {
   readonly #call: ConsoleCall
+  readonly #ledger: LetterLedger
   readonly #topics = new Map<string, Promise<TopicScanner>>()
   #producer: Producer | undefined
 
-  constructor(call: ConsoleCall) {
+  constructor(call: ConsoleCall, ledger: LetterLedger) {
     this.#call = call
+    this.#ledger = ledger
   }
 
   /** Returns the reason if the letter was not sent. */
-  async send(record: BatchRecord): Promise<string | undefined> {
+  async send(partition: number, record: BatchRecord): Promise<string | undefined> {
     const letter = parseDeadLetter(record)
     if (!letter) return 'no header specifies a topic'
     const { topic } = letter
@@ -237,26 +241,8 @@ class LetterSender {
     if (isUnverified(letter))
       return 'the dead letter contains neither a copy nor the id of its topic. If the topic was not created again since, use loggerhead group redrive --unverified send'
     try {
-      if (!this.#topics.has(topic)) this.#topics.set(topic, TopicScanner.open(this.#call, topic))
-      const reader = await this.#topics.get(topic)!
-      const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
-      const original = await this.#originalOf({ ...letter, partition }, reader)
-      const place = original && { topic, partition: partition!, offset: original.offset }
-      const state = place ? await commitStateOf(await this.#call.client(), place) : 'committed'
-      if (state !== 'committed') return UNCOMMITTED[state]
-      const failed = original ?? letter.copy
-      if (!failed) return missingRecordText(letter, reader.topicId)
-      this.#producer ??= new Producer(await this.#call.client())
-      const { key, value, headers } = failed
-      await this.#producer.send(topic, {
-        key,
-        value,
-        headers,
-        timestamp: this.#call.host.clock.wall(),
-        partition,
-      })
-      await this.#producer.flush()
-      return undefined
+      const place = { group: letter.group, partition, offset: record.offset }
+      return await this.#ledger.once(place, () => this.#write(letter))
     } catch (error) {
       // An outage would make each of the other letters wait as long.
       if (!(error instanceof KafkaError) || httpStatusOfError(error) === 503) throw error
@@ -264,6 +250,29 @@ class LetterSender {
       this.#producer = undefined
       return apiFailureOf(error, this.#call.host).message
     }
+  }
+
+  async #write(letter: DeadLetter): Promise<string | undefined> {
+    const { topic } = letter
+    const reader = await this.#topics.getOrInsertComputed(topic, () => TopicScanner.open(this.#call, topic))
+    const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
+    const original = await this.#originalOf({ ...letter, partition }, reader)
+    const place = original && { topic, partition: partition!, offset: original.offset }
+    const state = place ? await commitStateOf(await this.#call.client(), place) : 'committed'
+    if (state !== 'committed') return UNCOMMITTED[state]
+    const failed = original ?? letter.copy
+    if (!failed) return missingRecordText(letter, reader.topicId)
+    this.#producer ??= new Producer(await this.#call.client())
+    const { key, value, headers } = failed
+    await this.#producer.send(topic, {
+      key,
+      value,
+      headers,
+      timestamp: this.#call.host.clock.wall(),
+      partition,
+    })
+    await this.#producer.flush()
+    return undefined
   }
 
   /** Returns the record of a share group's letter, whose copy may be missing or lack the headers. */
