@@ -9,8 +9,7 @@ import { root } from '../support/harness/source-files.ts'
 const read = (name: string) => readFileSync(join(root, name), 'utf8')
 
 test('the image uses the same version of Node as the project', () => {
-  const { devDependencies } = JSON.parse(read('package.json')) as { devDependencies: { node: string } }
-  const [major] = devDependencies.node.split('.')
+  const [major] = /\d+/.exec(JSON.parse(read('package.json')).engines.node)!
   expect(read('docker/Dockerfile')).toContain(`ARG NODE_IMAGE=node:${major}-slim\n`)
 })
 

@@ -46,7 +46,7 @@ export function logToFile(descriptor: number): WriteLine {
 /** A log pipe that nobody reads would keep the process of a stopped broker alive for ever. */
 export function exitDespiteUnreadLog(): void {
   if (process.stdout.writableLength + process.stderr.writableLength > 0)
-    setTimeout(() => process.exit(), LAST_LINES_MS).unref()
+    nodeClock.after(LAST_LINES_MS, () => process.exit())
 }
 
 function countingSkipped(tryWrite: (line: string) => boolean): WriteLine {
