@@ -21,3 +21,14 @@ test('topics of the command line and of the embedded API keep old records for a 
     expect(await broker.records(topic), topic).toMatchObject([{ value: 'waiting' }])
   }
 })
+
+test("a topic of kafka-topics keeps Kafka's retention", async () => {
+  await using broker = await createBroker()
+  await runCommand(
+    `kafka-tool kafka-topics --create --topic t --bootstrap-server ${broker.address}`.split(' '),
+  )
+  await broker.produce('t', { value: 'waiting', timestamp: 1 })
+  const { code } = await runCommand(`group seek g --share --topics t --to 0 -b ${broker.address}`.split(' '))
+  await broker.applyRetention('t')
+  expect([code, await broker.records('t')]).toEqual([0, []])
+})

@@ -1,5 +1,5 @@
 /** `loggerhead topic …`: creates, shows, changes and deletes topics. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { withChangeOptions } from '../config-changes.ts'
 import { withDeleteOptions } from '../confirm.ts'
 import { clusterAction } from '../connect/cluster-flags.ts'
@@ -37,7 +37,8 @@ export function register(program: Command, terminal: Terminal): void {
       .option('-r, --replicas <count>', "replication factor (default: the broker's)")
       .option('-c, --topic-config <name=value>', 'a topic setting; may be repeated', collectRepeated, [])
       .option('-d, --dry', 'validate the request without creating anything')
-      .option('--if-not-exists', 'succeed if the topic already exists'),
+      .option('--if-not-exists', 'succeed if the topic already exists')
+      .addOption(new Option('--kafka-defaults').hideHelp()),
     createTopic,
   )
   clusterAction(

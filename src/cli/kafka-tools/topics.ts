@@ -70,7 +70,7 @@ async function create(tool: ToolRun): Promise<void> {
     ...tool.forward('--config', '--topic-config'),
   ]
   try {
-    await tool.json(['topic', 'create', ...options], [name])
+    await tool.json(['topic', 'create', '--kafka-defaults', ...options], [name])
   } catch (error) {
     if (!(error instanceof KafkaError) || error.error !== 'TOPIC_ALREADY_EXISTS') throw error
     if (tool.has('--if-not-exists')) return

@@ -1,6 +1,6 @@
 /** `loggerhead topic create`: creates topics, and waits until they have leaders. */
 import { createOwnTopics } from '../../../client/own-topics.ts'
-import { waitForMetadata } from '../../../client/topics.ts'
+import { createTopics, waitForMetadata } from '../../../client/topics.ts'
 import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
@@ -13,6 +13,8 @@ interface CreateOptions extends ClusterFlags {
   topicConfig: string[]
   dry?: boolean
   ifNotExists?: boolean
+  /** Set by `kafka-topics`, whose topics must expire as in Kafka. */
+  kafkaDefaults?: boolean
 }
 
 const BROKERS_DEFAULT = -1
@@ -26,7 +28,8 @@ export async function createTopic(run: ClusterRun<CreateOptions>, names: readonl
     configs: new Map(options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))),
   }
   const topics = names.map(name => ({ name, ...shape }))
-  const created = await createOwnTopics(client, topics, { validateOnly: dry })
+  const create = options.kafkaDefaults ? createTopics : createOwnTopics
+  const created = await create(client, topics, { validateOnly: dry })
   const made = created.filter(({ error }) => !error).map(({ topic }) => topic)
   // Waits until the topics have leaders, so that the user's next command can use them.
   if (!dry)
