@@ -39,6 +39,14 @@ export interface KeyValueEngine {
    * through `sync`.
    */
   sync(): Promise<void>
+  /**
+   * Rewrites the files without the values that completed batches have deleted or replaced. Reads and writes
+   * go on meanwhile. Waits until the snapshots that do not see all of these batches are released. A file that
+   * an open scan reads is removed when the scan ends.
+   *
+   * Rejects with ENOSPC if the disk is full, and may then be called again. Only the LSM tree has this method.
+   */
+  erase?(): Promise<void>
   /** Returns the entries from `from` (included) to `to` (excluded), as they are at the time of the call. */
   scan(range: EngineRange, options?: ScanOptions): EngineScan
   /** Returns a view of the current entries. The engine keeps these entries until the snapshot is released. */

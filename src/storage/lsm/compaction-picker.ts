@@ -89,6 +89,32 @@ export function pickCompaction<T extends LevelTable>(
   return compactionOf(levels, level, level + 1, inputs)
 }
 
+/**
+ * Yields compactions that merge each entry with all older versions of its key, for the entries in the tables
+ * with a number below `newNumber`. They go through each level in key order, one table at a time, so they need
+ * little free space. Other compactions may run in between, because these never move an entry up.
+ */
+export function* sweepLevels<T extends LevelTable>(
+  current: () => readonly (readonly T[])[],
+  newNumber: number,
+): Generator<LsmCompaction<T>, undefined> {
+  const isOld = ({ number }: T) => number < newNumber
+  for (let levels = current(); levels[0]!.some(isOld); levels = current())
+    yield compactionOf(levels, 0, 1, pickOldest(levels[0]!))
+  for (let level = 1; level < current().length; level++) {
+    for (let from: Buffer = Buffer.alloc(0); ;) {
+      const levels = current()
+      const table = levels[level]!.find(({ end }) => Buffer.compare(end, from) > 0)
+      if (!table) break
+      from = table.end
+      const inPlace = compactionOf(levels, level, level, [table])
+      if (!inPlace.isBottom) yield compactionOf(levels, level, level + 1, [table])
+      // An old table may have kept versions for a snapshot.
+      else if (isOld(table)) yield inPlace
+    }
+  }
+}
+
 /** Returns the level that exceeds its limit most, or undefined if no level exceeds its limit. */
 function pickLevel(levels: readonly (readonly LevelTable[])[], limits: LevelLimits): number | undefined {
   let worst = 1
@@ -109,7 +135,7 @@ function pickLevel(levels: readonly (readonly LevelTable[])[], limits: LevelLimi
  * Returns a compaction that rewrites a table because it points into a value file that must be emptied.
  * Returns undefined if there is no such table.
  */
-function pickPointing<T extends LevelTable>(
+export function pickPointing<T extends LevelTable>(
   levels: readonly (readonly T[])[],
   emptied: ReadonlySet<number>,
 ): LsmCompaction<T> | undefined {

@@ -3,12 +3,20 @@
  * them. Then one edit of the manifest replaces the old tables with the new ones.
  */
 import type { LsmShape } from '../engine-shape.ts'
-import { type LevelLimits, type LevelTable, type LsmCompaction, pickCompaction } from './compaction-picker.ts'
+import {
+  type LevelLimits,
+  type LevelTable,
+  type LsmCompaction,
+  pickCompaction,
+  pickPointing,
+  sweepLevels,
+} from './compaction-picker.ts'
 import type { TableWork } from './flush.ts'
 import { SLOW_FACTOR } from './lsm-options.ts'
 import { mergeTables, type TableMerge } from './merge.ts'
 import type { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
+import { nextFileNumber } from './table-writer.ts'
 import { newRestRatio } from './time-slices.ts'
 import { pickFilesToCollect } from './values/value-garbage.ts'
 import { LSM_LEVELS } from './version.ts'
@@ -68,6 +76,21 @@ export class Compactor {
       { turns: this.#turns, emptied: emptied.due, hasSnapshots: snapshots.count > 0 },
     )
     return picked && { ...picked, emptied: emptied.all }
+  }
+
+  /**
+   * Yields the compactions that remove all deleted and replaced values from the present tables and value
+   * files, unless a snapshot sees them. Each must have succeeded before the next one is taken.
+   */
+  *pickErasing(): Generator<PickedCompaction, undefined> {
+    const { levels } = this.#work
+    const current = () => levels.version.levels.map(tables => tables.map(pickedTable))
+    for (const picked of sweepLevels(current, nextFileNumber(levels.numbers)))
+      yield { ...picked, emptied: new Set() }
+    const withGarbage = [...levels.version.valueFiles()].filter(([{ bytes }, liveBytes]) => liveBytes < bytes)
+    const emptied = new Set(withGarbage.map(([{ number }]) => number))
+    for (let picked = pickPointing(current(), emptied); picked; picked = pickPointing(current(), emptied))
+      yield { ...picked, emptied }
   }
 
   /**

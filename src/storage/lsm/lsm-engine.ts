@@ -17,6 +17,7 @@ import {
   type EngineSnapshot,
   type EngineStats,
   type KeyValueEngine,
+  NO_VALUE,
   type ScanOptions,
 } from '../engine.ts'
 import type { LsmShape } from '../engine-shape.ts'
@@ -137,6 +138,27 @@ export class LsmEngine implements KeyValueEngine {
     this.#requireWritable()
     if (this.#log.isKept) await this.#log.sync().catch(asEngineFailure)
     else await this.#flushAll()
+  }
+
+  async erase(): Promise<void> {
+    const sequence = this.#sequence
+    const steps = [
+      () => this.#log.endSegment().catch(asEngineFailure),
+      () => this.#coverEmptyBatches(),
+      () => this.#flushAll(),
+      () => this.#log.release(this.#levels.walStart),
+      () => this.#maintenance.erase(sequence),
+      () => this.#levels.whenRemoved(),
+    ]
+    // An erasure takes long, so the owner may close the engine without waiting for it.
+    const requireUnclosed = () => {
+      if (this.#closing) throw new Error('the storage engine was closed before the erasure was complete')
+    }
+    for (const step of steps) {
+      requireUnclosed()
+      this.#requireWritable()
+      await step().finally(requireUnclosed)
+    }
   }
 
   scan(range: EngineRange, options?: ScanOptions): EngineScan {
@@ -277,6 +299,13 @@ export class LsmEngine implements KeyValueEngine {
     this.#memtables.rotate()
     this.#empty.sweep()
     this.#maintenance.start()
+  }
+
+  /** A memtable with only empty batches is never flushed, so they would keep their segment of the log. */
+  async #coverEmptyBatches(): Promise<void> {
+    const { batchBytes, walEnd } = this.#memtables.active
+    if (batchBytes > 0 || walEnd === this.#levels.walStart) return
+    await this.write([{ type: 'deleteRange', from: NO_VALUE, to: NO_VALUE }])
   }
 
   /** Flushes all entries that are in memory at the time of the call. */

@@ -10,7 +10,7 @@ import type { Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { EngineFailedError } from '../engine.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
-import { Compactor } from './compaction.ts'
+import { Compactor, type PickedCompaction } from './compaction.ts'
 import type { LevelLimits } from './compaction-picker.ts'
 import { flushMemtable, type TableWork } from './flush.ts'
 import type { Memtables } from './memtables.ts'
@@ -30,6 +30,12 @@ export interface LsmMaintenanceOptions extends Omit<TableWork, 'signal'> {
   log: BatchLog
 }
 
+interface Erasure extends PromiseWithResolvers<void> {
+  /** The erasure begins when every open snapshot sees this operation. */
+  readonly sequence: number
+  readonly compactions: Iterator<PickedCompaction, undefined>
+}
+
 export class LsmMaintenance {
   readonly #options: LsmMaintenanceOptions
   readonly #work: TableWork
@@ -42,11 +48,16 @@ export class LsmMaintenance {
   #retry: Timer
   #failure: EngineFailedError | undefined
   #waiters: PromiseWithResolvers<void>[] = []
+  #erasures: Erasure[] = []
+  #isErasuresTurn = false
 
   constructor(options: LsmMaintenanceOptions) {
     this.#options = options
     this.#work = { ...options, signal: this.#closing.signal }
     this.#compactor = new Compactor(this.#work, options.limits)
+    options.snapshots.onClosed = () => {
+      if (this.#erasures.length > 0 && !this.#isCompacting) this.start()
+    }
     this.#retry = options.clock.after(REST_MS, () => this.start(), 'lsm-retry')
   }
 
@@ -79,8 +90,18 @@ export class LsmMaintenance {
     return waiter.promise
   }
 
+  /** Removes what the operations up to `sequence` have deleted or replaced. They must be in tables. */
+  erase(sequence: number): Promise<void> {
+    if (!this.#mayWork) return Promise.reject(this.#failure ?? this.#closing.signal.reason)
+    const erasure = { ...Promise.withResolvers<void>(), sequence, compactions: this.#compactor.pickErasing() }
+    this.#erasures.push(erasure)
+    this.start()
+    return erasure.promise
+  }
+
   async close(): Promise<void> {
     this.#closing.abort()
+    for (const erasure of this.#erasures.splice(0)) erasure.reject(this.#closing.signal.reason)
     this.#retry.cancel()
     this.#recordProgress()
     await this.#flushing
@@ -115,7 +136,7 @@ export class LsmMaintenance {
   async #compactAll(): Promise<void> {
     this.#isCompacting = true
     try {
-      for (let next = this.#compactor.pick(); next && this.#mayWork; next = this.#compactor.pick()) {
+      for (let next = this.#pick(); next && this.#mayWork; next = this.#pick()) {
         await this.#compactor.run(next)
         this.#recordProgress()
       }
@@ -124,6 +145,24 @@ export class LsmMaintenance {
     } finally {
       this.#isCompacting = false
     }
+  }
+
+  /** An erasure takes turns with the other compactions, so that neither it nor the writers starve. */
+  #pick(): PickedCompaction | undefined {
+    this.#isErasuresTurn = !this.#isErasuresTurn
+    if (this.#isErasuresTurn) return this.#pickErasing() ?? this.#compactor.pick()
+    return this.#compactor.pick() ?? this.#pickErasing()
+  }
+
+  #pickErasing(): PickedCompaction | undefined {
+    for (let erasure = this.#erasures[0]; erasure; erasure = this.#erasures[0]) {
+      if (this.#options.snapshots.hasBefore(erasure.sequence)) break
+      const { value } = erasure.compactions.next()
+      if (value) return value
+      this.#erasures.shift()
+      erasure.resolve()
+    }
+    return undefined
   }
 
   #recordProgress(): void {
@@ -137,6 +176,6 @@ export class LsmMaintenance {
       this.#retry = this.#options.clock.after(RETRY_MS, () => this.start(), 'lsm-retry')
     } else this.#failure = new EngineFailedError(error)
     const reason = this.#failure ?? error
-    for (const waiter of this.#waiters.splice(0)) waiter.reject(reason)
+    for (const waiter of [...this.#waiters.splice(0), ...this.#erasures.splice(0)]) waiter.reject(reason)
   }
 }

@@ -15,6 +15,8 @@ export interface LsmReadPoint {
 export class SnapshotList {
   /** One moment for each open snapshot, oldest first. */
   readonly #open = new Set<LsmReadPoint>()
+  /** Called after a snapshot was closed. */
+  onClosed: () => void = () => {}
 
   /** Number of open snapshots. */
   get count(): number {
@@ -31,12 +33,20 @@ export class SnapshotList {
     return this.moments().map(({ sequence }) => sequence)
   }
 
+  /** Returns true if an open snapshot does not see the operation with this sequence number. */
+  hasBefore(sequence: number): boolean {
+    const [oldest] = this.#open
+    return oldest !== undefined && oldest.sequence < sequence
+  }
+
   open(moment: LsmReadPoint): void {
     this.#open.add(moment)
   }
 
   /** Returns false if the snapshot was closed before. */
   close(moment: LsmReadPoint): boolean {
-    return this.#open.delete(moment)
+    const wasOpen = this.#open.delete(moment)
+    this.onClosed()
+    return wasOpen
   }
 }

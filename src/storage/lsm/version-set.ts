@@ -76,6 +76,11 @@ export class VersionSet {
     return this.#manifest.state.lastSequence
   }
 
+  /** Sequence number of the first entry of the write-ahead log that is in no table. */
+  get walStart(): number {
+    return this.#manifest.state.walStart
+  }
+
   /** Bytes written to tables, value files and the manifest since the tree was opened. */
   get writtenBytes(): number {
     return this.#tableBytesWritten + this.#manifest.writtenBytes
@@ -125,6 +130,11 @@ export class VersionSet {
   /** Moves a table to another level. The file of the table is not changed. */
   move(table: SsTable, level: number): Promise<void> {
     return this.#edit([table], [{ table, level }])
+  }
+
+  /** Resolves when the replaced files are removed, except those that still have a reader. */
+  async whenRemoved(): Promise<void> {
+    await Promise.all(this.#releases)
   }
 
   async close(): Promise<void> {

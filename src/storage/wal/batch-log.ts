@@ -14,6 +14,8 @@ export interface BatchLog {
   /** Appends an entry that consists of the given parts. Resolves with the sequence number of the entry. */
   append(parts: readonly Uint8Array[], options?: { durable?: boolean }): Promise<number>
   sync(): Promise<unknown>
+  /** Begins a new file, so that `release` can remove all entries whose appends have resolved. */
+  endSegment(): Promise<void>
   /**
    * Allows the log to remove all entries below this sequence number. The caller guarantees that the batches
    * in these entries are durable in the engine's own files.
@@ -40,6 +42,10 @@ export class NoLog implements BatchLog {
   }
 
   sync(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  endSegment(): Promise<void> {
     return Promise.resolve()
   }
 

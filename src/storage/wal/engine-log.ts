@@ -39,6 +39,7 @@ export async function openEngineLog(
     counters: wal.counters,
     append: (parts, how) => wal.append(parts, how),
     sync: () => wal.sync(),
+    endSegment: () => wal.endSegment(),
     release(sequence) {
       released = sequence
       return wal.release(sequence)

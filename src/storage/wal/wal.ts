@@ -133,6 +133,8 @@ export class Wal implements BatchLog {
   #durableEnd: number
   /** All entries below this sequence number are durable according to a frame in the log. */
   #recordedEnd: number
+  /** A segment that begins below this sequence number gets no more frames. */
+  #baseMin = 0
   #timer: Timer | undefined
   #background: Promise<unknown> = Promise.resolve()
   #idle: (() => void)[] = []
@@ -207,6 +209,12 @@ export class Wal implements BatchLog {
       this.#syncWaiters.push({ parts: [], bytes: 0, durable: true, resolve, reject })
       this.#start()
     })
+  }
+
+  async endSegment(): Promise<void> {
+    this.#baseMin = this.#end
+    await this.sync()
+    await this.#background // or the index could be saved after its segment was removed
   }
 
   /**
@@ -325,6 +333,7 @@ export class Wal implements BatchLog {
   }
 
   async #write(round: Round): Promise<void> {
+    if (this.#current.base < this.#baseMin) await this.#roll()
     if (round.appends.length > 0) await this.#writeFrame(round)
     else await this.#syncAll()
     const first = this.#end
@@ -351,7 +360,8 @@ export class Wal implements BatchLog {
       durable: this.#durableEnd - 1,
     }
     const bytes = walFrameBytes(header)
-    const isFull = this.#current.position > 0 && this.#current.position + bytes > this.#segmentBytes
+    // A segment may have only the empty frame of `close`. The next segment would then get the same name.
+    const isFull = this.#end > this.#current.base && this.#current.position + bytes > this.#segmentBytes
     if (isFull && header.entries > 0) await this.#roll()
     if (round.sync && !this.#current.isAllocated(bytes)) {
       await this.#current.extend(bytes, this.#segmentBytes)

@@ -63,8 +63,15 @@ export class EngineHistory {
     const last = await compare(engine, this.moment(disk))
     this.#states.length = last + 1
     this.#durable = last
-    for (let i = 0; i < batches && !outcome.hasFailed; i++) await this.#write(engine, random, outcome)
+    let erasing: Promise<void> | undefined
+    for (let i = 0; i < batches && !outcome.hasFailed; i++) {
+      await this.#write(engine, random, outcome)
+      // An erasure runs beside the next batches, so that crashes and faults hit each of its steps.
+      if (i % 40 === 15) erasing = engine.erase?.().catch(allowDiskFault)
+      if (i % 40 === 30) await erasing
+    }
     await engine.close()
+    await erasing
     return outcome
   }
 
@@ -147,6 +154,10 @@ class State {
     this.#text ??= this.model.lines().join('\n')
     return this.#text
   }
+}
+
+function allowDiskFault(error: NodeJS.ErrnoException): void {
+  if (!error.code && !(error instanceof EngineFailedError) && !/was closed/.test(error.message)) throw error
 }
 
 async function compare(engine: KeyValueEngine, { states, durable, written }: Moment): Promise<number> {
