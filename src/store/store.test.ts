@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
+import { contentsOf, filesWith } from '../../test/support/checkers/folder-contents.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { LockedError, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
@@ -396,4 +396,31 @@ test('a folder that is refused has the code of its reason', async () => {
   await (await open(disk, { engine: 'lsm' })).close()
   expect(await codeOf(open(disk, { errorIfExists: true }))).toBe('EXISTS')
   expect(await codeOf(open(disk, { engine: 'btree' }))).toBe('OTHER_FILES')
+})
+
+describe('erase', () => {
+  test('removes deleted and overwritten values from all files', async () => {
+    const disk = newDisk()
+    await using store = await open(disk)
+    for (const key of ['a', 'b']) await store.put(key, 'the-secret')
+    void store.delete('a')
+    void store.put('b', 'new')
+    expect(await filesWith('the-secret', disk, FOLDER)).not.toEqual([])
+    await store.erase()
+    expect(await filesWith('the-secret', disk, FOLDER)).toEqual([])
+    expect([await store.get('a'), await store.get('b')]).toEqual([undefined, 'new'])
+  })
+
+  test('rejects if the store is closed meanwhile, is read-only, or is a B+tree', async () => {
+    const disk = newDisk()
+    const store = await open(disk)
+    await store.put('a', '1')
+    const erasing = codeOf(store.erase())
+    await store.close()
+    expect(await erasing).toBe('CLOSED')
+    await using reader = await open(disk, { readOnly: true })
+    expect(await codeOf(reader.erase())).toBe('READ_ONLY')
+    await using btree = await open(newDisk(), { engine: 'btree' })
+    await expect(btree.erase()).rejects.toThrow('copy the entries into a new store')
+  })
 })

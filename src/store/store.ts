@@ -105,6 +105,32 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   }
 
   /**
+   * Removes all deleted and overwritten values from the store's files, by rewriting them. Reads and writes
+   * continue meanwhile. Waits for snapshots that are older than the latest write, so close yours first. The
+   * `btree` engine does not support this.
+   *
+   * @example
+   * ```ts
+   * await store.delete('password')
+   * await store.erase()
+   * ```
+   */
+  async erase(): Promise<void> {
+    const { engine, state } = this.#parts
+    state.requireWritable()
+    if (engine.shape?.().kind === 'btree')
+      throw new TypeError('the btree engine cannot erase values; copy the entries into a new store instead')
+    await this.#writes.settle()
+    try {
+      state.requireWritable()
+      await engine.erase?.()
+    } catch (error) {
+      state.requireOpen()
+      throw state.errorOf(error)
+    }
+  }
+
+  /**
    * Returns a consistent view of the current entries, unaffected by later writes. The store retains
    * overwritten and deleted entries until you close the snapshot.
    *
