@@ -43,6 +43,8 @@ export class HistoryCleaner {
   /** The compacted revision whose cleaning has ended last. Its own changes are the first that are left. */
   #cleanedRevision = 0
   #readBytes = 0
+  /** Grows whenever versions of keys are removed. */
+  removals = 0
 
   /** `pause` resolves in the next turn of the event loop. */
   constructor(machine: KvMachine, pause = async () => {}) {
@@ -114,6 +116,7 @@ export class HistoryCleaner {
       const engineKeys = gone.map(one => historyKey(one.key, one)).reverse()
       const replaced = await this.#findReplaced(first, compactedRevision)
       if (replaced) engineKeys.push(replaced)
+      this.removals += engineKeys.length
       operations.push(...deletionsOf(engineKeys))
     }
     return operations

@@ -35,6 +35,7 @@ import { type KvStats, kvStatsOf } from '../server/kv-stats.ts'
 import { KvStore } from '../server/kv-store.ts'
 import { ClusterKvAccounts } from './cluster-kv-accounts.ts'
 import { ClusterRegionNetwork } from './cluster-region-network.ts'
+import { KvEraser } from './kv-eraser.ts'
 import { kvLimitsOf, kvRetentionOf } from './kv-limits.ts'
 import type { KvNode, KvReplica } from './kv-node.ts'
 import type { KvNodeOptions } from './kv-node-options.ts'
@@ -50,6 +51,7 @@ interface OpenStore {
   readonly engine: KeyValueEngine
   readonly log: PartitionReplicatedLog
   readonly space: KvSpaceMonitor
+  readonly eraser: KvEraser
   readonly compaction: AutoCompaction | undefined
 }
 
@@ -156,6 +158,7 @@ export class LocalKvNode implements KvNode {
     const open = await this.#opening?.catch(() => undefined)
     this.#syncs?.stop()
     open?.space.close()
+    open?.eraser.close()
     open?.compaction?.close()
     await open?.store.close()
     open?.log.close()
@@ -222,6 +225,8 @@ export class LocalKvNode implements KvNode {
       serve: async question => (await this.#open()).store.answer(question).catch(askNextLeader),
       jump: async () => (await this.#open()).store.region.skipLostRevisions(),
     })
+    const engines = async () => [engine, ...((await this.regionReplicas?.engines()) ?? [])]
+    const eraser = new KvEraser({ ...this.#options, engines })
     try {
       const logBytesMin = config.value('loggerhead.kv.log.bytes')
       const options = {
@@ -234,8 +239,9 @@ export class LocalKvNode implements KvNode {
       const onFailed = (error: Error) => this.#recordFailure(error, partition)
       const region = await RegionReplica.open({ ...options, onFailed }, signal)
       this.#startSyncs(engine)
+      eraser.add(region, partition.log)
       const space = this.#watchSpace(region, partition)
-      const regions = this.#openRegions({
+      const regions = this.#openRegions(eraser, {
         root: region,
         rootLog: options.log,
         rootHasRoom: bytes => space.size.add(bytes),
@@ -247,16 +253,18 @@ export class LocalKvNode implements KvNode {
         regions,
         limits: this.#limits,
         space,
+        defragment: () => eraser.eraseNow(),
       })
       const replica = replicaOf(store, partition, this.#options)
       region.observe(this.activity)
       const compaction = this.#compactByItself(store)
       this.replica = replica
       this.onOpen.notify(replica)
-      return { replica, store, engine, log, space, compaction }
+      return { replica, store, engine, log, space, eraser, compaction }
     } catch (error) {
       if (Error.isError(error)) this.#recordFailure(error, partition)
       this.#syncs?.stop()
+      eraser.close()
       log.close()
       await engine.close().catch(() => {}) // it may be the engine that has failed
       throw error
@@ -272,7 +280,10 @@ export class LocalKvNode implements KvNode {
     )
   }
 
-  #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares'>): Regions {
+  #openRegions(
+    eraser: KvEraser,
+    root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares'>,
+  ): Regions {
     const { network, activity } = this
     const isAutomatic = this.#options.config.value('loggerhead.kv.regions.mode') === 'auto'
     const regions = new Regions({ ...this.#options, ...root, network, isAutomatic })
@@ -281,6 +292,7 @@ export class LocalKvNode implements KvNode {
       ...this.#options,
       regions,
       activity,
+      eraser,
       quota: this.#limits.max.quota,
       timeoutMs: TIMEOUT_MS,
     })

@@ -11,6 +11,7 @@ import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { KV_REGIONS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { readCommittedRecords } from '../../state-machines/committed-records.ts'
 import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
@@ -28,12 +29,14 @@ import type { Regions } from '../regions/regions.ts'
 import { RegionReplica } from '../replica/region-replica.ts'
 import type { KvActivity } from '../server/kv-activity.ts'
 import { KvSize } from '../server/kv-size.ts'
+import type { KvEraser } from './kv-eraser.ts'
 import type { KvNodeOptions } from './kv-node-options.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 
 export interface RegionReplicasOptions extends KvNodeOptions {
   readonly regions: Regions
   readonly activity: KvActivity
+  readonly eraser: KvEraser
   readonly quota: number
   readonly timeoutMs: number
 }
@@ -87,7 +90,12 @@ export class RegionReplicas {
     this.leave(index)
     const { internalTopics, regions } = this.#options
     const jump = async () => (regions.isSplit ? regions.forgetPast() : undefined)
-    const log = internalTopics.logOf(partition, { jump })
+    const serve = async (question: Buffer): Promise<Buffer> => {
+      const replica = await region
+      if (!replica) throw new KafkaError('NOT_COORDINATOR')
+      return replica.answer(question)
+    }
+    const log = internalTopics.logOf(partition, { jump, serve })
     const closing = new AbortController()
     const region = this.#open(partition, log, closing.signal).catch(error => {
       if (!closing.signal.aborted && Error.isError(error)) this.#fail(error, partition)
@@ -149,6 +157,7 @@ export class RegionReplicas {
     )
     const size = new KvSize(region, clock, quota)
     region.observe(activity)
+    this.#options.eraser.add(region, partition.log)
     regions.add({
       id,
       region,

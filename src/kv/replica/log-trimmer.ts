@@ -3,7 +3,7 @@
  * before.
  *
  * Between two checkpoints, the log grows by at least the size of the state. So the checkpoints cost no more
- * than the commands.
+ * than the commands. A replica may ask for an earlier one, to get rid of forgotten values.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -29,6 +29,14 @@ const ID_BYTES = 8
 /** Nobody waits for the outcome of a checkpoint. */
 const NOBODY = Buffer.alloc(0)
 
+/**
+ * Returns the time after a copy of the store during which no other is made only to erase values. Kubernetes
+ * compacts every five minutes, and its store must not be rewritten as often.
+ */
+export function erasureRestMs(copiedBytes: number): number {
+  return 3_600_000 * (1 + copiedBytes / 2 ** 30)
+}
+
 export class LogTrimmer {
   readonly #options: LogTrimmerOptions
   readonly #closing = Promise.withResolvers<never>()
@@ -36,6 +44,7 @@ export class LogTrimmer {
   #grownBytes: number
   #running: Promise<void> | undefined
   #retry: Timer | undefined
+  #restsUntil = -Infinity
   #isClosed = false
 
   constructor(options: LogTrimmerOptions) {
@@ -53,6 +62,17 @@ export class LogTrimmer {
   replaceLog(): void {
     this.#grownBytes = Number.POSITIVE_INFINITY
     this.check()
+  }
+
+  /** Whether the last checkpoint is too recent for one that only erases values. */
+  get isResting(): boolean {
+    return this.#running !== undefined || this.#options.clock.mono() < this.#restsUntil
+  }
+
+  /** Begins to trim the log up to an offset that is applied, unless the running checkpoint does that. */
+  async trimTo(end: number): Promise<void> {
+    await this.#running
+    if (this.#options.log.startOffset < end) this.replaceLog()
   }
 
   /** Begins to shorten the log if it has grown enough, and if this node leads the region. */
@@ -80,7 +100,7 @@ export class LogTrimmer {
   }
 
   async #run(): Promise<void> {
-    const { log, machine, random, logger } = this.#options
+    const { log, machine, clock, random, logger } = this.#options
     // A successor writes its own checkpoint. If the parts of both were mixed, neither could be restored.
     const { term } = log
     const end = await machine.atOnce(async (engine, state) => {
@@ -96,6 +116,7 @@ export class LogTrimmer {
       return state.appliedEnd
     })
     await log.trim(end)
+    this.#restsUntil = clock.mono() + erasureRestMs(machine.checkpointBytes)
     const text = 'the log of the key-value store was trimmed'
     logger.debug({ event: 'kv-trimmed', offset: end, checkpointBytes: machine.checkpointBytes }, text)
   }

@@ -55,6 +55,9 @@ export interface RegionReplicaOptions {
 
 /** A question to the leader: about which lease, and whether to renew it. Or only a report of lag. */
 const LeaseQuestion = { lease: id64(1), isRenewal: bool(2), lagMs: int64(3) }
+/** Asks the leader to trim the log up to an offset. The numbers differ from those of other questions. */
+const TrimQuestion = { end: int64(20), isUrgent: bool(21) }
+const Question = { ...LeaseQuestion, ...TrimQuestion }
 /** The time that a lease has left, and its full time, in seconds. −1 if there is no such lease. */
 const LeaseTime = { left: int64(1), granted: int64(2) }
 export type LeaseTime = DecodedMessage<typeof LeaseTime>
@@ -324,6 +327,18 @@ export class RegionReplica {
     return decodeMessage(LeaseTime, await this.ask(question))
   }
 
+  /** Asks the leader to begin a checkpoint after an offset. Unless that is urgent, the leader may decline. */
+  async askToTrim(end: number, isUrgent: boolean): Promise<void> {
+    await this.ask(encodeMessage(TrimQuestion, { end, isUrgent }))
+  }
+
+  async #trimTo(end: number): Promise<void> {
+    // Only a command moves the stored state, and so the checkpoint, past the markers at the end of the log.
+    await this.propose({})
+    await this.cleaner.run()
+    await this.#trimmer.trimTo(end)
+  }
+
   /** Asks the leader a question, which may be this node. */
   ask(question: Buffer): Promise<Buffer> {
     return this.#timeouts.until(this.#options.log.callLeader(question))
@@ -331,7 +346,12 @@ export class RegionReplica {
 
   /** Answers a question of another node, because this one leads the region. */
   async answer(question: Buffer): Promise<Buffer> {
-    const { lease, isRenewal, lagMs } = decodeMessage(LeaseQuestion, question)
+    const { lease, isRenewal, lagMs, end, isUrgent } = decodeMessage(Question, question)
+    if (end > 0) {
+      // A checkpoint can take longer than a call may. If it fails, the replica asks again.
+      if (isUrgent || !this.#trimmer.isResting) this.#trimTo(end).catch(() => {})
+      return Buffer.alloc(0)
+    }
     if (lagMs > 0) {
       this.leases.watermark.recordLag(lagMs)
       return Buffer.alloc(0)

@@ -73,6 +73,8 @@ export interface KvStoreOptions {
   readonly limits: KvLimits
   readonly space: KvSpaceMonitor
   readonly clock: Clock
+  /** Erases compacted values from the files of this broker. A store without files needs none. */
+  readonly defragment?: () => Promise<void>
 }
 
 /** The client of a request. */
@@ -101,11 +103,13 @@ export class KvStore {
   readonly space: KvSpaceMonitor
   /** The parts of a store that is split. */
   readonly routing: Regions
+  readonly defragment: () => Promise<void>
   readonly #responder: KvResponder
   readonly #routed: RoutedResponder
   readonly #paging = new Semaphore(PAGES)
 
-  constructor({ region, regions, limits, space, clock }: KvStoreOptions) {
+  constructor({ region, regions, limits, space, clock, defragment = async () => {} }: KvStoreOptions) {
+    this.defragment = defragment
     this.#responder = new KvResponder(region.machine)
     this.#routed = new RoutedResponder(regions)
     this.routing = regions

@@ -40,7 +40,7 @@ export function addClusterCommands(kv: EtcdctlCommand, terminal: Terminal): void
   withClusterOption(endpoint.addVerb('hashkv', '', "show a hash of each endpoint's key history"))
     .option('--rev <revision>', 'up to this revision (default: the latest)')
     .action(withSession(terminal, showHashes))
-  withClusterOption(kv.addVerb('defrag', '', 'defragment etcd; not needed for Loggerhead')).action(
+  withClusterOption(kv.addVerb('defrag', '', "erase compacted values from each endpoint's files now")).action(
     withSession(terminal, defragment),
   )
   kv.addVerb('move-leader', '<member id>', 'transfer leadership of the store to another broker').action(

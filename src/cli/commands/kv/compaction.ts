@@ -8,7 +8,7 @@ import type { Terminal } from '../../terminal.ts'
 
 export function addCompactionCommand(kv: EtcdctlCommand, terminal: Terminal): void {
   kv.addVerb('compaction', '<revision>', 'discard the history before a revision')
-    .option('--physical', 'wait until the old revisions are removed from disk')
+    .option('--physical', 'wait until the old revisions are deleted; kv defrag then erases them from disk')
     .action(withSession(terminal, compact))
 }
 

@@ -118,8 +118,10 @@ export function maintenanceMethods(node: KvServingNode, clock: Clock): EtcdMetho
       throw new KvError(/^\d+\.\d+(\.\d+)?$/.test(version) ? 'VERSION_INVALID' : 'VERSION_MALFORMED')
     }),
     Alarm: alarmMethod(node),
-    // The engine tidies up by itself.
-    Defragment: unary({}, DefragmentResponse, async () => ({})),
+    Defragment: unary({}, DefragmentResponse, async () => {
+      await node.store.defragment()
+      return {}
+    }),
   }
 }
 
