@@ -362,8 +362,11 @@ describe('the world outside is handed in:', () => {
     { what: 'node:v8', in: [/^src\/base\/node\//] },
     { what: 'node:sqlite', in: [/^src\/base\/node\//] },
     // `loggerhead start --nodes` runs each broker of a cluster in its own process, and `loggerhead kv` runs
-    // the programs that its user names. Nothing else starts programs.
-    { what: 'node:child_process', in: [/^src\/base\/node\/(?:child-program|foreground-process)\.ts$/] },
+    // the programs that its user names. A folder's lock asks `lsof` on macOS. Nothing else starts programs.
+    {
+      what: 'node:child_process',
+      in: [/^src\/base\/node\/(?:child-program|foreground-process|folder-lock)\.ts$/],
+    },
     { what: 'node:worker_threads', in: [/^src\/base\/node\//] },
     { what: 'node:vm', in: [REAL_TIME] },
     { what: 'node:timers', in: [REAL_TIME] },

@@ -8,7 +8,7 @@
  *
  * - No other code in this process may open and close `.lock`. When a process closes any descriptor of a file,
  *   POSIX releases all locks of the process on that file. A program that embeds us does so when it copies the
- *   folder. So on Linux, the named holder also counts for as long as it has the file open.
+ *   folder. So the named holder also counts for as long as it has the file open.
  * - A read-only file cannot be locked exclusively. SQLite does not report this as an error, but takes only a
  *   shared lock. So the transaction also changes a page, which fails if the file is read-only. The change is
  *   never committed, so the file stays empty.
@@ -57,6 +57,7 @@ const PROBE_MS = 20
  * by themselves. On such a file system, `renew` would otherwise add a lock at each call.
  */
 const RENEWALS_MAX = 8
+const LSOF_MS_MAX = 5_000
 
 /**
  * Locks that this process holds. This set keeps a reference to each lock. Otherwise the garbage collector
@@ -233,9 +234,10 @@ function takeLock(
   throw new LockedError(path, holder)
 }
 
-/** Returns whether a holder is another process that still has a lock file open. Only Linux tells. */
+/** Returns whether a holder is another process that still has a lock file open. */
 function isOpenIn(holder: LockHolder | undefined, file: string): boolean {
   if (!holder?.isLocal || holder.pid === process.pid) return false
+  if (process.platform === 'darwin') return isListedByLsof(holder.pid, file)
   const descriptors = `/proc/${holder.pid}/fd`
   const idOf = (path: string) => fileIdOf(statSync(path, { bigint: true }))
   const isLock = (name: string) => {
@@ -251,6 +253,15 @@ function isOpenIn(holder: LockHolder | undefined, file: string): boolean {
   } catch {
     return false // the process has ended, or its id now belongs to another user
   }
+}
+
+/** macOS has no `/proc`, but always has `lsof`. If that fails, the kernel's lock decides alone. */
+function isListedByLsof(pid: number, file: string): boolean {
+  const { spawnSync } = process.getBuiltinModule('node:child_process')
+  const options = { encoding: 'utf8', timeout: LSOF_MS_MAX, env: { PATH: '/usr/sbin:/usr/bin' } } as const
+  return (
+    spawnSync('lsof', ['-t', '-a', '-p', String(pid), '--', file], options).stdout?.trim() === String(pid)
+  )
 }
 
 /** Keeps other users from holding a shared lock, which would stop the next start. SQLite takes no mode. */

@@ -169,7 +169,13 @@ describe('the lock of a data folder', { tags: 'system' }, () => {
     return { child, noise: () => noise }
   }
 
-  test.runIf(process.platform === 'linux')('holds although its holder has copied the folder', async () => {
+  // Linux has the same `lsof` as macOS, if it is installed.
+  const hasLsof = ['/usr/sbin/lsof', '/usr/bin/lsof'].some(existsSync)
+  const platforms = [...(process.platform === 'linux' ? ['linux'] : []), ...(hasLsof ? ['darwin'] : [])]
+  test.each(platforms)('holds although its holder has copied the folder, as on %s', async platform => {
+    const real = process.platform
+    Object.defineProperty(process, 'platform', { value: platform })
+    onTestFinished(() => void Object.defineProperty(process, 'platform', { value: real }))
     const copy = await temporaryFolder()
     onTestFinished(() => rm(copy, { recursive: true }))
     const paths = [folder, copy].map(path => JSON.stringify(path))
