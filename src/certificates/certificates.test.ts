@@ -102,6 +102,32 @@ test.each([
   certificates.close()
 })
 
+test.each([
+  ['a store that the clients do not use', { 'ssl.truststore.certificates': otherAuthority }, true],
+  ['its only store', {}, true],
+  ['a copy of the general store', { 'ssl.truststore.certificates': `${authority}\n#` }, false],
+  [
+    'its only store, if it is a super user itself',
+    { 'super.users': 'User:O=Example,C=DE,CN=localhost' },
+    false,
+  ],
+  [
+    'that store, for another super user',
+    { 'super.users': 'User:O=Example,C=DE,CN=localhost;User:CN=ann' },
+    true,
+  ],
+])('a dedicated controller admits a certificate from %s', async (_, settings, mayJoin) => {
+  const certificates = await open({
+    'process.roles': 'controller',
+    listeners: 'CONTROLLER://localhost:9093',
+    'listener.name.controller.ssl.truststore.certificates': authority,
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    ...settings,
+  })
+  expect(certificates.ofBrokers!.isBroker!('CN=ann')).toBe(mayJoin)
+  certificates.close()
+})
+
 test('brokers that trust no authority of their own do not start', async () => {
   await expect(open()).rejects.toThrow('listener CONTROLLER requires TLS: ssl.client.auth=required')
 })

@@ -28,6 +28,7 @@ import type { CertificateCommand } from './certificate-status.ts'
 import {
   type ListenerSettings,
   ListenerTls,
+  loadAuthorities,
   type ManagedCertificate,
   readKeyStoreFile,
   TRUST_SETTINGS,
@@ -67,6 +68,8 @@ export class Certificates {
   readonly #options: CertificatesOptions
   readonly #config: Config
   readonly #hostsOfPorts = new Set<string>()
+  /** On a dedicated controller, the general trust store, which the brokers usually use for clients. */
+  #generalAuthorities: string | undefined
   #lend: (() => void) | undefined
   #borrowed: KeyStoreIdentity | undefined
 
@@ -100,8 +103,33 @@ export class Certificates {
       client: { context, checksName, acceptsAnyCertificate },
       isOptional,
       needsSecret: acceptsAnyCertificate || this.#config.quorum?.listener.protocol === 'SASL_SSL',
-      isBroker: subject => isBrokerUser(this.#config, server, this.all, server.findUser(subject)),
+      isBroker: subject => this.#mayJoin(server, subject),
     }
+  }
+
+  /**
+   * Returns whether a trusted certificate may join as a broker, which is above all access rules. If the links
+   * may accept the certificate of a client, only that of a super user may.
+   */
+  #mayJoin(links: ListenerTls, subject: string): boolean {
+    const config = this.#config
+    const isSuperUser = (name: string) => superUsersOf(config).has(`User:${links.findUser(name)}`)
+    if (config.value('authorizer.class.name') === '' || isSuperUser(subject)) return true
+    // A dedicated controller cannot see the brokers' stores. But if they share a CA with their clients, they
+    // have admitted this node only because it is a super user.
+    if (config.listeners.length === 0) {
+      if (links.subject !== undefined && isSuperUser(links.subject)) return false
+      if (TRUST_SETTINGS.every(name => config.valueFor('', name) === config.valueFor(links.listener, name)))
+        return false
+    }
+    const ofClients = this.all
+      .filter(tls => tls !== links && tls.clientCertificates !== 'none')
+      .map(tls => tls.context().authorities)
+      .concat(this.#generalAuthorities)
+      .flatMap(pem => certificatesIn(pem ?? ''))
+    return !certificatesIn(links.context().authorities ?? '').some(own =>
+      ofClients.some(other => other.publicKey.equals(own.publicKey) || other.checkIssued(own)),
+    )
   }
 
   /** Reads the certificates. Throws a `ConfigError` with all problems if some of them cannot be used. */
@@ -128,6 +156,12 @@ export class Certificates {
         problems.push(`listener ${name} requires TLS: ${error.message}`)
       }
     }
+    // The settings may be shared with the brokers, and name a store that only those have.
+    if (config.listeners.length === 0)
+      certificates.#generalAuthorities = await loadAuthorities(
+        name => config.valueFor('', name),
+        options.disk,
+      ).catch(() => undefined)
     if (problems.length === 0) return certificates
     certificates.close()
     throw new ConfigError(problems)
@@ -305,27 +339,4 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
     valueFor: <N extends EffectiveName>(listener: string, name: N) =>
       name in fixed ? (fixed[name] as SettingValueOf<N>) : settings.valueFor(listener, name),
   }
-}
-
-/**
- * Returns whether the user of a trusted certificate may join as a broker, which is above all access rules. If
- * the links may accept the certificate of a client, only a super user may.
- */
-function isBrokerUser(
-  config: Config,
-  links: ListenerTls,
-  all: readonly ListenerTls[],
-  user: string | undefined,
-): boolean {
-  if (config.value('authorizer.class.name') === '' || superUsersOf(config).has(`User:${user}`)) return true
-  // A node that is only a controller sees no listener for clients. Those usually have the general store.
-  if (config.listeners.length === 0)
-    return TRUST_SETTINGS.some(name => config.valueFor('', name) !== config.valueFor(links.listener, name))
-  const authoritiesOf = (tls: ListenerTls) => certificatesIn(tls.context().authorities ?? '')
-  const ofClients = all
-    .filter(tls => tls !== links && tls.clientCertificates !== 'none')
-    .flatMap(authoritiesOf)
-  return !authoritiesOf(links).some(own =>
-    ofClients.some(other => other.publicKey.equals(own.publicKey) || other.checkIssued(own)),
-  )
 }

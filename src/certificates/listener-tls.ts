@@ -14,6 +14,7 @@
  */
 
 import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import { subjectNameOf } from '../base/certificates/subject-name.ts'
 import type { Clock } from '../base/clock.ts'
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import { findPermissionAdvice, unreadableText } from '../base/file-permission.ts'
@@ -146,6 +147,12 @@ export class ListenerTls implements TlsServer {
   /** Time in milliseconds at which the certificate ends. Undefined before the first one. */
   get endsAt(): number | undefined {
     return this.#loaded.identity?.endsAt
+  }
+
+  /** The subject of the certificate, as others see it. Undefined before the first one. */
+  get subject(): string | undefined {
+    const [own] = certificatesIn(this.#loaded.identity?.certificate ?? '')
+    return own && subjectNameOf(own.raw)
   }
 
   /** The certificates in use that do not renew themselves: the key store's chain, and the authorities. */
@@ -376,7 +383,7 @@ async function loadIdentity(value: ReadValue, disk: Disk): Promise<KeyStoreIdent
   return explained('ssl.keystore.key', () => parseIdentity(key, chain, keyPassword))
 }
 
-async function loadAuthorities(value: ReadValue, disk: Disk): Promise<string | undefined> {
+export async function loadAuthorities(value: ReadValue, disk: Disk): Promise<string | undefined> {
   const path = value('ssl.truststore.location')
   const text = value('ssl.truststore.certificates')
   if (path !== null) {
