@@ -161,7 +161,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
 
     test('restore into new claims while neither brokers nor backups run', async () => {
       const retention = String.raw`backup.expired=keep,settings.log\.retention\.ms=86400000`
-      const all = await render(`${BACKUP},backup.restore=broker-1,${retention}`)
+      const all = await render(`${BACKUP},backup.restore=broker-1,backup.partial=true,${retention}`)
       const named = (name: string) => all.find(({ metadata }) => metadata.name === name)
       expect(all.find(({ kind }) => kind === 'StatefulSet').spec.replicas).toBe(0)
       expect(named('loggerhead-bk-1')).toBeUndefined()
@@ -172,6 +172,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
         '/backups/broker-1',
         '--set=node.id=3',
         '--expired=keep',
+        '--partial',
         '--set=log.retention.ms=86400000',
       ]
       expect(pod.containers[0].args).toEqual(expect.arrayContaining(args))

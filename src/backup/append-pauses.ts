@@ -30,7 +30,13 @@ const pauseMethod = peerMethod<string, number>('backup.pauseAppends')
 /** Returns the partitions that the broker has led during the whole pause. Their ends are committed. */
 const resumeMethod = peerMethod<string, { readonly ends: readonly PartitionEnd[] }>('backup.resumeAppends', {
   output: schemaCodec({
-    ends: arrayOf({ topicId: string, index: int32, startOffset: int64, endOffset: int64 }),
+    ends: arrayOf({
+      topicId: string,
+      index: int32,
+      startOffset: int64,
+      endOffset: int64,
+      stableOffset: int64.tagged(0).default(0),
+    }),
   }),
 })
 
@@ -39,6 +45,8 @@ export interface PartitionEnd {
   readonly index: number
   readonly startOffset: number
   readonly endOffset: number
+  /** No open transaction has a record before this offset. */
+  readonly stableOffset: number
 }
 
 /** The parts of a node that a pause needs. */
@@ -113,7 +121,8 @@ export class AppendPauses {
       const { topicId, index, replica, log } = partition
       if (isOver() || !replica.isServing) return resume()
       const { startOffset, endOffset } = log
-      pause.paused.push({ topicId, index, startOffset, endOffset, partition, term: replica.term, resume })
+      const end = { topicId, index, startOffset, endOffset, stableOffset: partition.lastStableOffset }
+      pause.paused.push({ ...end, partition, term: replica.term, resume })
     }
     const led = [...this.#node.partitions].filter(({ replica }) => replica.isServing)
     await withinPause(this.#clock, this.#inSlices(led, pauseOne))

@@ -4,6 +4,7 @@
  */
 import { type Disk, readIfExists, replaceFile } from '../base/disk.ts'
 import { openSealedFile, sealFile } from '../storage/sealed-file.ts'
+import type { PartitionEnd } from './append-pauses.ts'
 
 const MANIFEST_FILE = 'backup-manifest'
 const MAGIC = 'LHBM'
@@ -16,6 +17,20 @@ export interface BackupManifest {
   readonly isConsistent: boolean
   /** The reasons for which `loggerhead backup` has ended with exit code 1. A good backup has none. */
   readonly problems: readonly string[]
+  /** Missing unless the backup is of a running member of a cluster. */
+  readonly cut?: ClusterCut | undefined
+}
+
+/** What a restore needs to bring several backups to one moment. Its keys are those of `replicaKey`. */
+export interface ClusterCut {
+  /** The offsets that the partitions of other brokers had at the moment of this backup. */
+  readonly otherEnds: Readonly<Record<string, Omit<PartitionEnd, 'topicId' | 'index'>>>
+  /** For this broker's logs, the end of the records because of which earlier ones may have been removed. */
+  readonly rewrittenTo: Readonly<Record<string, number>>
+}
+
+export function replicaKey(topicId: string, partition: number): string {
+  return `${topicId} ${partition}`
 }
 
 export function writeManifest(disk: Disk, root: string, manifest: BackupManifest): Promise<void> {

@@ -97,9 +97,10 @@ export interface BackupResult {
   snapshot?: string
   /** Number of partitions that only other brokers have. Only a running broker reports it. */
   elsewhere?: number
+  cut?: BackupManifest['cut']
 }
 
-type Copied = Pick<BackupResult, 'flaws' | 'snapshot' | 'elsewhere'>
+type Copied = Pick<BackupResult, 'flaws' | 'snapshot' | 'elsewhere' | 'cut'>
 
 /** The logs of the key-value store. */
 const STORE_FOLDERS = /^__kv(_regions)?-\d+$/
@@ -155,12 +156,20 @@ export async function backUp(options: BackupOptions): Promise<BackupResult> {
   return done
 }
 
-export function manifestOf({ timeMs, flaws, damaged, wasRunning, brokers }: BackupResult): BackupManifest {
+export function manifestOf({
+  timeMs,
+  flaws,
+  damaged,
+  wasRunning,
+  brokers,
+  cut,
+}: BackupResult): BackupManifest {
   return {
     timeMs,
     // The replicas of a stopped broker may have lagged by different amounts.
     isConsistent: flaws.length === 0 && (wasRunning || brokers === 1),
     problems: [...damaged.map(({ name }) => `${name} is corrupt`), ...flaws],
+    cut,
   }
 }
 
@@ -204,8 +213,8 @@ async function isInUse(disk: Disk, root: string): Promise<boolean> {
 /** Copies a cut. If there is none, a backup with flaws is still better than no backup. */
 async function copyRunning(work: CopyWork, directories: readonly CopiedDirectory[]): Promise<Copied> {
   try {
-    const { flaws, hasRegions, elsewhere = 0 } = await copyCut(work, directories)
-    return { ...(hasRegions ? await addSnapshot(work, directories[0]!, flaws) : { flaws }), elsewhere }
+    const { flaws, hasRegions, elsewhere = 0, ofCluster: cut } = await copyCut(work, directories)
+    return { ...(hasRegions ? await addSnapshot(work, directories[0]!, flaws) : { flaws }), elsewhere, cut }
   } catch (error) {
     if (!(error instanceof NoCutError)) throw error
     for (const { to } of directories) {

@@ -12,8 +12,9 @@ import type { MetadataLog } from '../cluster/metadata/metadata-log.ts'
 import type { Partitions } from '../cluster/partitions/partitions.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
-import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
+import { guardedOf, type ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { findConsistentEnds, type PauseRequester, withinPause } from './append-pauses.ts'
+import { type ClusterCut, replicaKey } from './backup-manifest.ts'
 import type { ConsistentCut, CutLog } from './cut-files.ts'
 
 /** The parts of a node that a cut reads. */
@@ -48,6 +49,7 @@ interface Moment {
   readonly entries: readonly Entry[]
   readonly followedTo: readonly number[]
   readonly flaws: string[]
+  readonly otherEnds?: ClusterCut['otherEnds']
 }
 
 /** Time in which a follower must get the records of the cut. */
@@ -67,9 +69,9 @@ export async function findCutPoint(options: CutOptions): Promise<Moment> {
     moment = ownMoment(options)
   }).catch(() => [])
   moment ??= { ...ownMoment(options), flaws: ["this broker's metadata is behind the cluster's"] }
-  const byPartition = new Map(ends.map(end => [`${end.topicId} ${end.index}`, end]))
+  const byPartition = new Map(ends.map(end => [replicaKey(end.topicId, end.index), end]))
   for (const { log, replica } of moment.entries.filter(({ needsLeader }) => needsLeader)) {
-    const end = byPartition.get(`${replica.topicId.toString('base64url')} ${replica.partition}`)
+    const end = byPartition.get(keyOf(replica))
     if (end)
       Object.assign(replica, {
         endOffset: end.endOffset,
@@ -77,7 +79,21 @@ export async function findCutPoint(options: CutOptions): Promise<Moment> {
       })
     else moment.flaws.push(`${log.folder} has no reachable leader`)
   }
-  return moment
+  const otherEnds = byPartition.entries().flatMap(([key, { topicId, index, ...offsets }]) => {
+    const image = cluster.metadata.findTopicById(topicId)?.partitions[index]
+    return image?.voters.some(({ nodeId }) => nodeId === cluster.nodeId) ? [] : [[key, offsets] as const]
+  })
+  return { ...moment, otherEnds: Object.fromEntries(otherEnds) }
+}
+
+function keyOf({ topicId, partition }: ReplicaCheckpoint): string {
+  return replicaKey(topicId.toString('base64url'), partition)
+}
+
+/** A compaction that began before the log was pinned may still run, and a blob log rewrites any segment. */
+function rewrittenEndOf(log: PartitionLog): number {
+  if (log.damage || guardedOf(log)) return log.endOffset
+  return log.isCleaning ? log.segments.at(-1)!.baseOffset : log.cleanedTo
 }
 
 /** Reads the metadata and the committed ends of this broker's logs, in one step. */
@@ -123,7 +139,7 @@ export async function completeCut(
   options: CutOptions,
 ): Promise<Omit<ConsistentCut, 'timeMs'>> {
   const { directories, clock, newId } = options
-  const { entries, flaws } = moment
+  const { entries, flaws, otherEnds } = moment
   const isBehind = ({ log, replica, needsLeader }: Entry) =>
     needsLeader && !log.isClosed && log.committedEnd < replica.endOffset
   const deadline = clock.mono() + CATCH_UP_MS
@@ -144,8 +160,13 @@ export async function completeCut(
     return { replica: { ...replica, ...files }, lineage: `${names.get(log)} ${rewinds}`, isDamaged: !!damage }
   }
   const byDirectory = Map.groupBy(entries, ({ directory }) => directory)
+  const rewritten = entries.map(({ log, replica }) => [keyOf(replica), rewrittenEndOf(log)] as const)
   return {
     flaws,
+    ofCluster: otherEnds && {
+      otherEnds,
+      rewrittenTo: Object.fromEntries(rewritten.filter(([, offset]) => offset > 0)),
+    },
     directories: directories.map((directory, i) => ({
       root: directory.root,
       directoryId: directory.directoryId,

@@ -40,7 +40,7 @@ const ROUNDS_MAX = 20
 export async function copyCut(
   work: CopyWork,
   directories: readonly CopiedDirectory[],
-): Promise<Pick<ConsistentCut, 'flaws' | 'hasRegions' | 'elsewhere'>> {
+): Promise<Pick<ConsistentCut, 'flaws' | 'hasRegions' | 'elsewhere' | 'ofCluster'>> {
   const { disk, clock } = work
   /** The copies of partitions, by their path. */
   const copies = new Map<string, Copy>()

@@ -18,6 +18,7 @@ import { type Disk, hasCode, readIfExists, removeIfExists, replaceFile } from '.
 import { processUserId } from '../base/runtime.ts'
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../storage/sealed-file.ts'
+import type { ClusterCut } from './backup-manifest.ts'
 
 export const CUT_REQUEST_FILE = 'backup-request'
 export const CUT_FILE = 'backup-cut'
@@ -43,6 +44,8 @@ export interface ConsistentCut {
   hasRegions?: boolean
   /** Number of partitions of the cluster that have no replica on this broker. */
   elsewhere?: number
+  /** Missing if the broker has no others. */
+  ofCluster?: ClusterCut | undefined
 }
 
 export interface CutDirectory {

@@ -89,6 +89,8 @@ backup:
   # Required if retention would immediately delete restored records: "keep" removes the limits of their
   # topics, and "delete" accepts that.
   expired: ""
+  # Restores backups that are incomplete or corrupt, or have no common point in time.
+  partial: false
   resources:
     requests:
       cpu: 100m

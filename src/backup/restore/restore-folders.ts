@@ -26,7 +26,7 @@ import { METADATA_LOG, readChanges } from '../../cluster/metadata/metadata-log.t
 import { encodeMetadataChange, type MetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { hash } from '../../security/hashes.ts'
-import { CHECKPOINT_FILE } from '../../storage/directory/checkpoint.ts'
+import { CHECKPOINT_FILE, readCheckpoint, writeCheckpoint } from '../../storage/directory/checkpoint.ts'
 import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import {
   DataFolderError,
@@ -46,6 +46,7 @@ import type { RetentionConfigs } from '../../tiering/format/retention-configs.ts
 import { topicConfigChanges } from '../expired-segments.ts'
 import { type CopyWork, copyFile } from '../partition-backup.ts'
 import { type RestorePlan, recoveryChanges } from './restore-plan.ts'
+import { returnToPoint } from './restore-point.ts'
 import type { StoredBackup } from './stored-backup.ts'
 
 /** The mark gets this name when the folder is complete. */
@@ -176,6 +177,8 @@ async function restoreBroker(
     const wasLive = await isLiveCopy(disk, from, identity)
     await restoreCopy(folders[index]!, { wasLive, onPartition: () => work.onBytes(0) })
   }
+  if (plan.point && backup !== plan.primary)
+    for (const root of roots) await returnToPoint(disk, root, backup.nodeId, plan.point)
   const holder = folders[backup.metadataFolder]!
   const { topicConfigs = new Map() } = work
   const configure = (metadata: MetadataImage) => topicConfigChanges(metadata, topicConfigs)
@@ -189,6 +192,7 @@ async function restoreBroker(
     })
   }
   const clusterUuid = sharedUuidOf(plan)
+  if (plan.backups.length > 1) await beginGeneration(disk, holder.root, clock.wall())
   if (backup === plan.primary) {
     await recoverQuorum(holder, async () => true, work.random, {
       clusterUuid: plan.backups.length > 1 ? clusterUuid : undefined,
@@ -202,10 +206,19 @@ async function restoreBroker(
       },
     })
   } else {
-    const { newestTerm, endOffset } = plan.primary
+    // With a common point, the newer metadata of this backup is given up on purpose.
+    const { newestTerm, endOffset } = plan.point ? backup : plan.primary
     const point = { clusterUuid, formerUuid: holder.identity.clusterUuid, newestTerm, endOffset }
     await followRecovery(holder, point, async () => true)
   }
+}
+
+/** Each restore of the same backups has the same UUID, so only this tells their folders apart. */
+async function beginGeneration(disk: Disk, root: string, wallMs: number): Promise<void> {
+  const checkpoint = (await readCheckpoint(disk, root))!
+  const generation = Math.max((checkpoint.rollback?.generation ?? 0) + 1, Math.floor(wallMs))
+  const rollback = { ...checkpoint.rollback, generation, restoredGeneration: generation }
+  await writeCheckpoint(disk, root, { ...checkpoint, rollback })
 }
 
 /** Appends changes to the metadata log. They take effect when the broker starts. */

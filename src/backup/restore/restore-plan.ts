@@ -1,9 +1,10 @@
 /**
  * Decides from which backup each partition of a restored cluster continues. Pure.
  *
- * A restore is a forced recovery that is decided in advance. The backup with the newest metadata is the
- * *primary*: its broker becomes the controller. Each partition continues from one copy, and is reassigned to
- * the brokers that had it. So it gets its replicas back as these brokers start.
+ * A restore is a forced recovery that is decided in advance. One backup is the *primary*: its broker becomes
+ * the controller. That is the newest one to whose moment the others can return (`restore-point.ts`), or else
+ * the one with the newest metadata. Each partition continues from one copy, and is reassigned to the brokers
+ * that had it. So it gets its replicas back as these brokers start.
  *
  * Invariants:
  * - The plan depends only on the backups. So hosts that restore the same backups agree without a message.
@@ -16,9 +17,15 @@ import {
   type TopicImage,
   targetNodesOf,
 } from '../../cluster/metadata/metadata-image.ts'
-import type { MetadataChange, ReplicaImage } from '../../cluster/metadata/metadata-records.ts'
+import type { MetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import { FORCED_STEP } from '../../cluster/raft/voters.ts'
-import { replicaKey, type StoredBackup } from './stored-backup.ts'
+import { KV_REGIONS_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { replicaKey } from '../backup-manifest.ts'
+import { type CommonPoint, findEnd } from './restore-point.ts'
+import type { PartitionSource, StoredBackup } from './stored-backup.ts'
+
+/** Backups of one round are closer together than this. Otherwise, two days were probably mixed up. */
+export const ROUND_MS_MAX = 6 * 3_600_000
 
 export interface RestorePlan {
   readonly primary: StoredBackup
@@ -28,14 +35,19 @@ export interface RestorePlan {
   readonly missing: readonly string[]
   /** The names of the partitions whose only copies are new replicas, which may have been far behind. */
   readonly unfilled: readonly string[]
+  /** Set if there are several backups, and all can return to the moment of the primary. */
+  readonly point?: CommonPoint
+  /** Set if they cannot. */
+  readonly skew?: Skew
 }
 
-/** The copy of a partition in a backup. */
-export interface PartitionSource {
-  readonly backup: StoredBackup
-  readonly replica: ReplicaImage
-  readonly term: number
-  readonly endOffset: number
+export interface Skew {
+  readonly text: string
+  /**
+   * False if no backup knows a moment of the whole cluster, as when the brokers were stopped, and the cluster
+   * has never written to several partitions atomically.
+   */
+  readonly needsConsent: boolean
 }
 
 export function planRestore(given: readonly StoredBackup[]): RestorePlan {
@@ -43,6 +55,43 @@ export function planRestore(given: readonly StoredBackup[]): RestorePlan {
     (a, b) =>
       b.newestTerm - a.newestTerm || b.endOffset - a.endOffset || b.timeMs - a.timeMs || a.nodeId - b.nodeId,
   )
+  const newest = planFrom(ranked)
+  if (newest.backups.length === 1) return newest
+  const times = newest.backups.map(({ timeMs }) => timeMs)
+  const oldestMs = Math.min(...times)
+  const candidates = ranked.filter(one => one.cut && one.isConsistent && one.timeMs >= oldestMs)
+  let reason = 'they were not all taken from running brokers of this version'
+  if (Math.max(...times) - oldestMs > ROUND_MS_MAX) reason = 'they are hours apart'
+  else
+    for (const primary of candidates) {
+      const plan = planFrom([primary, ...ranked.filter(one => one !== primary)])
+      const lacking = plan.missing.find(name => !newest.missing.includes(name))
+      const point = lacking ? `${lacking} was moved or deleted between the backups` : findPoint(plan)
+      if (typeof point !== 'string') return plan.backups.length > 1 ? { ...plan, point } : plan
+      reason = point
+    }
+  const text = `the backups have no common point in time, because ${reason}. Transactions and group offsets may not match the records`
+  const isAtomic = [TRANSACTION_TOPIC, KV_REGIONS_TOPIC].some(name => newest.primary.metadata.findTopic(name))
+  return { ...newest, skew: { text, needsConsent: isAtomic || newest.backups.some(({ cut }) => cut) } }
+}
+
+/** Returns the moment of the primary, or why the other backups cannot return to it. */
+function findPoint({ primary, backups }: RestorePlan): CommonPoint | string {
+  const ends = new Map<number, Map<string, number>>()
+  for (const topic of primary.metadata.topics)
+    for (const index of topic.partitions.keys()) {
+      const source = findSource(backups, topic, index)
+      if (!source || source.backup === primary) continue
+      const end = findEnd(primary, source, topic, index)
+      if (typeof end === 'string') return end
+      ends
+        .getOrInsertComputed(source.backup.nodeId, () => new Map())
+        .set(replicaKey(topic.topicId, index), end)
+    }
+  return { ends, metadataEnd: primary.endOffset }
+}
+
+function planFrom(ranked: readonly StoredBackup[]): RestorePlan {
   const primary = ranked[0]!
   const used = new Set([primary])
   const missing: string[] = []

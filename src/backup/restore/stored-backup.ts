@@ -12,6 +12,7 @@ import { readMetadata } from '../../cluster/folder-inspection.ts'
 import { OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import type { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { METADATA_LOG } from '../../cluster/metadata/metadata-log.ts'
+import type { ReplicaImage } from '../../cluster/metadata/metadata-records.ts'
 import { CHECKPOINT_FILE, readCheckpoint } from '../../storage/directory/checkpoint.ts'
 import {
   DataFolderError,
@@ -24,7 +25,7 @@ import { META_FILE } from '../../storage/directory/folder-identity.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { openOffline } from '../../storage/directory/offline-directory.ts'
 import { type ReplicaCheckpoint, replicaCountOf } from '../../storage/log/replica-checkpoint.ts'
-import { type BackupManifest, readManifest } from '../backup-manifest.ts'
+import { type BackupManifest, readManifest, replicaKey } from '../backup-manifest.ts'
 
 /** The name of a scheduled backup ends with this while it is written or deleted. */
 export const PARTIAL_SUFFIX = '.partial'
@@ -68,8 +69,12 @@ export interface StoredBackup extends BackupEntry {
   readonly replicas: ReadonlyMap<string, ReplicaCheckpoint & { readonly root: string }>
 }
 
-export function replicaKey(topicId: string, partition: number): string {
-  return `${topicId} ${partition}`
+/** The copy of a partition in a backup. */
+export interface PartitionSource {
+  readonly backup: StoredBackup
+  readonly replica: ReplicaImage
+  readonly term: number
+  readonly endOffset: number
 }
 
 /**

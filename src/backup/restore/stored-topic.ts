@@ -5,6 +5,7 @@
  * So the records of aborted and open transactions are left out, but not those that follow an open one. A
  * transaction counts as committed once its coordinator has decided that, even if its marker is missing.
  */
+import { withOverlay } from '../../base/overlay-disk.ts'
 import { type FetchedRecord, readFetched } from '../../client/fetched-records.ts'
 import { ConfigResourceCode, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { MOUNT_SOURCE } from '../../cluster/metadata/tier-table.ts'
@@ -21,8 +22,10 @@ import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import { KEEP_EVERYTHING } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { replicaKey } from '../backup-manifest.ts'
 import { findSource, type RestorePlan } from './restore-plan.ts'
-import { type BackupPlace, readDirectories, replicaKey } from './stored-backup.ts'
+import { returnToPoint } from './restore-point.ts'
+import { type BackupPlace, readDirectories } from './stored-backup.ts'
 
 const READ_BYTES = 1 << 20
 
@@ -49,7 +52,7 @@ export async function readTopic<Result>(
       throw new DataFolderError(
         `${root} was copied while its broker was running: run loggerhead repair ${root} first.`,
       )
-  return readDirectories(place, folders, async directories => {
+  return readAtPoint(place, plan, async directories => {
     const logs: (PartitionLog | undefined)[] = []
     for (const index of topic.partitions.keys()) logs.push(await openLog(plan, directories, topic, index))
     const hasOpen = logs.some(log => log?.producers.inTransaction().length)
@@ -77,6 +80,29 @@ export async function readTopic<Result>(
       }),
     )
   })
+}
+
+function readAtPoint<Result>(
+  place: BackupPlace,
+  { backups, point }: RestorePlan,
+  read: (directories: readonly LogDirectory[]) => Promise<Result>,
+): Promise<Result> {
+  return withOverlay(place.disk, async disk => {
+    for (const { nodeId, folders } of backups.slice(1))
+      for (const { root } of folders) if (point) await returnToPoint(disk, root, nodeId, point)
+    const all = backups.flatMap(({ folders }) => folders)
+    return readDirectories({ ...place, disk }, all, read)
+  })
+}
+
+/** Returns whether the transactions of a topic may be torn, because its backups have no common point. */
+export function isSkewed({ primary, backups, skew }: RestorePlan, topic: TopicImage): boolean {
+  const transactions = primary.metadata.findTopic(TRANSACTION_TOPIC)
+  if (!skew || !transactions) return false
+  const sources = [topic, transactions].flatMap(one =>
+    one.partitions.flatMap((_, index) => findSource(backups, one, index)?.backup ?? []),
+  )
+  return new Set(sources).size > 1
 }
 
 /** Opens the best copy of a partition. Returns undefined if no backup has any files of it. */

@@ -220,6 +220,28 @@ test('does not guess which broker of a cluster a file without node.id is for', a
 })
 
 describe('with more brokers than replicas', () => {
+  test('refuses backups that cannot return to a common point, unless the user accepts that', async () => {
+    const folder = await temporaryFolder()
+    const topics = [{ name: 'fruit', partitions: 2, config: { 'cleanup.policy': 'compact' } }]
+    const config = { 'default.replication.factor': 1 }
+    await using cluster = await createCluster({
+      nodes: 2,
+      dev: true,
+      config,
+      dataDir: `${folder}/old`,
+      topics,
+    })
+    for (const id of [1, 2]) {
+      const records = [0, 1].map(partition => ({ key: 'a', value: `before ${id}`, partition }))
+      await cluster.produce('fruit', records)
+      await cluster.compact('fruit')
+      await succeed(`backup ${folder}/monday/${id} --data ${folder}/old/${id}`)
+    }
+    const line = `restore ${folder}/monday --data ${folder}/new --nodes 2`
+    await expectRefusal(line, /no common point in time, because fruit-. was compacted.*--partial/s)
+    await succeed(`${line} --partial`)
+  })
+
   test('needs the backups of all brokers, and restores them in one command', async () => {
     const folder = await temporaryFolder()
     const options = { nodes: 2, dev: true, config: { 'default.replication.factor': 1 } }

@@ -479,6 +479,10 @@ export class Quorum {
     const introduction = decodeFrom(reader, Introduction, 0)
     const registration = decode(BrokerMetadataValue, 0, introduction.registration)
     const { metadataReplica: replica, metadataVoters: voters, clusterId, folder } = introduction
+    if (this.rollbacks.isLeftover(introduction.witnessed)) {
+      this.#refuseLeftover(nodeId)
+      return
+    }
     if (!folder.isNew && !this.#admit({ nodeId, clusterId, folder })) return
     const cluster = this.admission.clusterOf(nodeId)
     const { newest: newestLevel } = levelsOf(registration)
@@ -494,6 +498,14 @@ export class Quorum {
     this.replicas.checkVoters()
     this.#found()
     this.onIntroduced.notify(nodeId, registration)
+  }
+
+  #refuseLeftover(nodeId: number): void {
+    const reason = `the data directory of node ${nodeId} is left over from an earlier restore of the same backups. Stop that node, move its directory aside, and run the restore on its host`
+    const text = `refusing node ${nodeId}: ${reason}`
+    this.#options.logger.limited(`leftover ${nodeId}`, { event: 'peer-refused', peer: nodeId, reason }, text)
+    this.#links.disconnect(nodeId)
+    this.#giveUp(text)
   }
 
   /** Returns whether the links with a broker remain. It may have been new when they were opened. */

@@ -145,6 +145,19 @@ export class RollbackDetector {
     this.tell()
   }
 
+  /**
+   * Returns whether another broker has met this one before its restore. A restored folder has no such memory,
+   * and the original cluster has another UUID. So that broker is left over from an earlier restore.
+   */
+  isLeftover(witnessed: readonly PeerPositions[]): boolean {
+    return witnessed
+      .flatMap(({ directories }) => directories)
+      .some(({ directoryId, generation }) => {
+        const own = this.#options.directories.find(one => one.directoryId === directoryId)
+        return generation < (own?.rollback.restoredGeneration ?? 0)
+      })
+  }
+
   /** Notes that a directory has gone back, according to another broker. */
   report(directory: LogDirectory, witness: number, generation = 0): void {
     const text = `${directory.root} is an outdated copy: node ${witness} has seen a newer state of it. Its replicas will not vote until they have been rebuilt`

@@ -30,6 +30,8 @@ export interface RollbackState {
   isPending?: boolean | undefined
   /** Grows with each rollback that was noticed, so that other brokers do not report the same one again. */
   generation?: number | undefined
+  /** The generation with which a restore from several backups has filled the directory. */
+  restoredGeneration?: number | undefined
   /** The id under which the metadata log in this directory votes, if it is not that of the directory. */
   voterId?: string | undefined
 }

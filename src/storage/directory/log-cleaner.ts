@@ -370,6 +370,11 @@ export class LogCleaner {
   async #clean({ log, directory }: Place, collect: CollectGarbage): Promise<void> {
     const { floorOf = one => one.committedEnd, logger, clock } = this.#options
     if (log.isClosed || log.isPinned || this.#isClosed) return
+    log.isCleaning = true
+    using cleanup = new DisposableStack()
+    cleanup.defer(() => {
+      log.isCleaning = false
+    })
     const begun = clock.mono()
     log.markDirty()
     await directory.checkpoint().catch(error => {

@@ -86,6 +86,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   isFollowing = false
   /** True while `truncateTo` runs. */
   isTruncating = false
+  /** True during a compaction, which goes on if the log is pinned meanwhile. */
+  isCleaning = false
   /** Bytes that may still be appended to a full disk, because they help to free space, as deletions do. */
   spareBytes = 0
   readonly #environment: LogEnvironment

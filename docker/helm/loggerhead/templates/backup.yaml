@@ -83,6 +83,7 @@ spec:
   backoffLimit: 2
   {{- $args := list "restore" (clean (printf "/backups/%s" $backup.restore)) (printf "--set=node.id=%v" $id) }}
   {{- if $backup.expired }}{{ $args = append $args (printf "--expired=%s" $backup.expired) }}{{ end }}
+  {{- if $backup.partial }}{{ $args = append $args "--partial" }}{{ end }}
   {{- /* The command checks whether the brokers' retention would delete what it restores. */}}
   {{- range $key, $value := $.Values.settings }}
   {{- if or (hasPrefix "log.retention." $key) (eq $key "log.cleanup.policy") }}

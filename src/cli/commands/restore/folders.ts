@@ -1,5 +1,6 @@
 /** `loggerhead restore` without `--topic`: checks the backups, shows the plan, and fills the data folders. */
 import { SNAPSHOT_COPY } from '../../../backup/backup.ts'
+import { replicaKey } from '../../../backup/backup-manifest.ts'
 import { EXPIRY_SETTINGS, expiryText, keptLines, settleExpiry } from '../../../backup/expired-records.ts'
 import { findExpiringTopics } from '../../../backup/expired-segments.ts'
 import {
@@ -8,8 +9,7 @@ import {
   type RestoreTarget,
   restoreFolders,
 } from '../../../backup/restore/restore-folders.ts'
-import { findSource, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
-import { replicaKey } from '../../../backup/restore/stored-backup.ts'
+import { findSource, type RestorePlan, ROUND_MS_MAX } from '../../../backup/restore/restore-plan.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Disk } from '../../../base/disk.ts'
 import { findLink, mayFill } from '../../../base/node/file-owner.ts'
@@ -46,9 +46,6 @@ export interface FolderRestoreOptions extends ConfigOptions, RootOptions, Expire
 
 type Run = CommandRun<FolderRestoreOptions>
 
-/** Backups of one round are closer together than this. Otherwise, two days were probably mixed up. */
-const ROUND_MS_MAX = 6 * 3_600_000
-
 export async function restoreBrokers(run: Run, paths: readonly string[]): Promise<void> {
   const { terminal, options } = run
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
@@ -79,6 +76,9 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   const checked = (options.dryRun ? plan.backups : own).flatMap(({ folders }) => folders)
   const gaps = [...gapsOf(plan), ...(await findDamage(disk, clock, terminal, checked))]
   requireWhole(run, gaps)
+  if (plan.skew?.needsConsent === false) terminal.note(plan.skew.text)
+  if (plan.point)
+    terminal.note(`all partitions return to the time of ${plan.primary.path}, without any later records`)
   for (const { path, problems } of plan.backups)
     if (problems.length > 0) terminal.note(`${path} had a problem when it was created: ${problems[0]}`)
   for (const line of keptLines(topicConfigs)) terminal.note(line)
@@ -183,8 +183,8 @@ async function requireNoLinks(disk: Disk, { backups }: RestorePlan): Promise<voi
 }
 
 /** Describes what the backups lack as a set. */
-function gapsOf({ backups, missing, unfilled }: RestorePlan): string[] {
-  const gaps: string[] = []
+function gapsOf({ backups, missing, unfilled, skew }: RestorePlan): string[] {
+  const gaps = skew?.needsConsent ? [skew.text] : []
   if (missing.length > 0)
     gaps.push(
       `no backup contains ${partitionsText(missing.length)}, which would lose all records: ` +
@@ -262,7 +262,7 @@ function planLines(plan: RestorePlan, targets: readonly RestoreTarget[], bytes: 
 
 async function nextSteps(
   disk: Disk,
-  { primary, backups }: RestorePlan,
+  { primary, backups, skew }: RestorePlan,
   { terminal: { command }, options: { nodes, workers } }: Run,
 ): Promise<string[]> {
   const { metadata, hasOthers } = primary
@@ -292,7 +292,7 @@ async function nextSteps(
         'adopt',
     )
   const snapshot = `${primary.folders[0]!.root}/${SNAPSHOT_COPY}`
-  if (backups.length > 1 && (await disk.exists(snapshot)))
+  if (skew && (await disk.exists(snapshot)))
     steps.push(`Restore the regions of the key-value store: ${command} kv restore --replace ${snapshot}`)
   return steps.map((step, index) => `${index + 1}. ${step}`)
 }

@@ -9,7 +9,7 @@ import {
   surveyPartitions,
 } from '../../../backup/restore/partition-copy.ts'
 import type { RestorePlan } from '../../../backup/restore/restore-plan.ts'
-import { type BackupPartition, readTopic } from '../../../backup/restore/stored-topic.ts'
+import { type BackupPartition, isSkewed, readTopic } from '../../../backup/restore/stored-topic.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../../client/admin/configs.ts'
@@ -128,6 +128,7 @@ async function copyTopic(
   const { client, terminal, options } = run
   const name = options.as ?? topic.name
   const gaps = sources.flatMap(({ gap }) => gap ?? [])
+  if (isSkewed(plan, topic)) gaps.push(plan.skew!.text)
   requireWhole(run, gaps)
   const existing = await findTargets(run, name, sources)
   await requireNoWorkers(run, name)
