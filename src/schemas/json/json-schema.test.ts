@@ -78,7 +78,7 @@ describe('a schema', () => {
 
   test('that is stored already loses only its faulty keywords', () => {
     const stored = parse({ properties: { a: { $ref: 'https://example.com/a' }, b: STRING } }, {}, 'stored')
-    expect(faultOf(stored, '{"b":"x"}')).toBeUndefined()
+    expect(faultOf(stored, '{"a":1,"b":"x"}')).toBeUndefined()
     expect(faultOf(stored, '{"b":1}')).toBe('`b` must be string')
     expect(parse('[ 1 ]', {}, 'stored').canonical()).toBe('[1]')
   })
@@ -277,40 +277,13 @@ describe('a payload', () => {
     expect(faultOf(parse(schema), invalid)).toContain(message)
   })
 
-  const pattern = '^(?!a)'
-  const node = { $dynamicAnchor: 'node', type: 'object' }
-  test.each<[unknown, string, string, string]>([
-    [{ pattern }, '"a"', '1', 'the pattern'],
-    [{ not: { pattern, ...STRING } }, '"a"', '1', 'the pattern'],
-    [{ pattern: '^.{1,2000}$' }, '""', '1', 'the pattern'],
-    [{ propertyNames: { pattern } }, '{"a":1}', '{}', 'the pattern'],
-    [
-      { patternProperties: { [pattern]: STRING }, additionalProperties: false },
-      '{"b":1}',
-      '{}',
-      'the pattern',
-    ],
-    [{ ...MODERN, ...node, properties: { a: { $dynamicRef: '#node' } } }, '{"a":1}', '{}', '`$dynamicRef`'],
-    [{ ...MODERN, items: { $recursiveRef: '#' }, type: 'array' }, '[1]', '[]', '`$recursiveRef`'],
-    [
-      { ...MODERN, anyOf: [{ prefixItems: [true] }], unevaluatedItems: false },
-      '[1,2]',
-      '[]',
-      '`unevaluatedItems`',
-    ],
-    [{ properties: { a: { $ref: 'https://example.com/fetched' } } }, '{"a":1}', '{"b":1}', '`$ref`'],
-  ])(
-    'that reaches a rule which cannot be evaluated is refused, but stays readable: case %#',
-    (text, reaching, other, rule) => {
-      const schema = parse(text, {}, 'stored')
-      expect(faultOf(schema, reaching)).toContain(`cannot evaluate ${rule}`)
-      expect(() => schema.encode(reaching, [], new SchemaBudget())).toThrow('cannot evaluate')
-      expect(schema.toJson(Buffer.from(reaching), [], new SchemaBudget())).toBe(reaching)
-      expect(faultOf(schema, other)).toBeUndefined()
-    },
-  )
-
-  test('that breaks a rule beside one which cannot be evaluated is told so', () => {
+  test('is not refused because of a pattern that RE2 cannot run', () => {
+    const pattern = '^(?!a)'
+    expect(faultOf(parse({ pattern }), '"a"')).toBeUndefined()
+    expect(faultOf(parse({ not: { pattern } }), '"a"')).toBeUndefined()
+    expect(
+      faultOf(parse({ patternProperties: { [pattern]: STRING }, additionalProperties: false }), '{"b":""}'),
+    ).toBeUndefined()
     expect(faultOf(parse({ pattern, maxLength: 1 }), '"bb"')).toContain('more than 1 characters')
   })
 

@@ -51,7 +51,7 @@ class JsonSchema implements Schema {
   }
 
   check(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): void {
-    requireChecked(this.#validate(textOf(payload), budget))
+    this.#validate(textOf(payload), budget)
   }
 
   decode(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): unknown {
@@ -63,19 +63,16 @@ class JsonSchema implements Schema {
   }
 
   encode(json: string, _: MessageIndexes, budget: SchemaBudget): Buffer {
-    const value = readJsonPayload(json, budget)
-    requireChecked(this.#validate(json, budget))
-    return Buffer.from(printJson(value))
+    return Buffer.from(printJson(this.#read(json, budget)))
   }
 
-  /** A record that is already stored stays readable, even if a part of its schema cannot be evaluated. */
   #read(text: string, budget: SchemaBudget): Json {
     const json = readJsonPayload(text, budget)
     this.#validate(text, budget)
     return json
   }
 
-  #validate(text: string, budget: SchemaBudget): string | undefined {
+  #validate(text: string, budget: SchemaBudget): void {
     budget.spend(Math.ceil(text.length / CHARACTERS_PER_STEP))
     let value: unknown
     try {
@@ -84,15 +81,8 @@ class JsonSchema implements Schema {
       throw new SchemaError(`it is not JSON: ${(error as Error).message}`, { cause: error })
     }
     this.#validator ??= new JsonSchemaValidator(this.root)
-    return withinStack(budget, () => this.#validator!.check(value, budget))
+    withinStack(budget, () => this.#validator!.check(value, budget))
   }
-}
-
-function requireChecked(unchecked: string | undefined): void {
-  if (unchecked !== undefined)
-    throw new SchemaError(
-      `it cannot be validated, because Loggerhead cannot evaluate ${unchecked}: register a schema without it`,
-    )
 }
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

@@ -15,8 +15,6 @@ export interface Subschema {
   readonly place: SchemaLocation
   /** The schemas `true` and `false` have none. */
   readonly keywords: Keywords
-  /** A restricting keyword that was left out, such as a `$ref` that Confluent has fetched. */
-  unread?: string
 }
 
 type Bound = `${'min' | 'max'}${'Length' | 'Items' | 'Properties' | 'Contains' | 'imum'}`
@@ -138,7 +136,7 @@ export function readSubschemas(
     return new Reader(new SchemaDocuments(json, dependencies, budget), budget, skipsFaults).read()
   } catch (error) {
     if (!skipsFaults || !isFault(error)) throw error
-    return { place: new SchemaDocuments(true, [], budget).root, keywords: {}, unread: '$schema' }
+    return { place: new SchemaDocuments(true, [], budget).root, keywords: {} }
   }
 }
 
@@ -206,7 +204,6 @@ class Reader {
       } catch (error) {
         if (!this.#skipsFaults || !isFault(error)) throw error
         this.#budget.spend(50)
-        if (syntax !== 'string' && syntax !== 'definitions') schema.unread ??= name
       }
     }
     this.#depth--

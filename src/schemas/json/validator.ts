@@ -6,8 +6,8 @@
  * charges the budget. This keyword also does what ajv would do without a bound, or not exactly: it follows
  * references, compares values, and divides decimal fractions.
  *
- * A schema is compiled in small units, each when a value first reaches it. `format` is only an annotation.
- * If a value reaches a restriction that we cannot evaluate, such as a dynamic reference, `check` names it.
+ * A schema is compiled in small units, each when a value first reaches it. `format` is only an annotation,
+ * and dynamic references are not followed.
  */
 import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
 
@@ -59,11 +59,10 @@ const BYTES_PER_STEP = 24
 const COMBINATORS = ['allOf', 'anyOf', 'oneOf'] as const
 /** The keywords whose schemas apply to the same value as their parent. */
 const IN_PLACE = new Set(['allOf', 'anyOf', 'oneOf', 'if', 'then', 'else', 'dependentSchemas'])
-const DYNAMIC_REFERENCES = ['$dynamicRef', '$recursiveRef']
 /** The keywords beside which ajv would refuse valid values, so that `unevaluated…` is not checked there. */
 const UNTRACKED = {
-  unevaluatedProperties: DYNAMIC_REFERENCES,
-  unevaluatedItems: [...DYNAMIC_REFERENCES, 'contains', 'anyOf', 'oneOf', 'if'],
+  unevaluatedProperties: ['$dynamicRef', '$recursiveRef'],
+  unevaluatedItems: ['$dynamicRef', '$recursiveRef', 'contains', 'anyOf', 'oneOf', 'if'],
 }
 
 export class JsonSchemaValidator {
@@ -82,20 +81,14 @@ export class JsonSchemaValidator {
   #names = 0
   /** The answer for patterns that RE2 cannot run, and whether it was needed. */
   #guess = { matches: true, isUsed: false }
-  /** The first restriction that the value has reached, and that was not evaluated. */
-  #unchecked: string | undefined
 
   constructor(root: Subschema) {
     this.#root = root
   }
 
-  /**
-   * Throws a `SchemaError` if a value from `JSON.parse` does not fit the schema. If that is unknown, returns
-   * the part of the schema that could not be evaluated.
-   */
-  check(value: unknown, budget: SchemaBudget): string | undefined {
+  /** Throws a `SchemaError` unless a value from `JSON.parse` fits the schema. */
+  check(value: unknown, budget: SchemaBudget): void {
     this.#budget = budget
-    this.#unchecked = undefined
     let fault = this.#attempt(value, true)
     // Inside `not` or `oneOf`, it is the match that can make a valid value fail.
     if (fault && this.#guess.isUsed && !this.#attempt(value, false)) fault = undefined
@@ -103,7 +96,6 @@ export class JsonSchemaValidator {
       throw new SchemaError(
         `${fault.path ? cite(fault.path.replace(/^\./, '')) : 'the value'} ${fault.problem}`,
       )
-    return this.#unchecked
   }
 
   #attempt(value: unknown, matches: boolean): Fault | undefined {
@@ -156,16 +148,7 @@ export class JsonSchemaValidator {
   #matches(pattern: string, text: string): boolean {
     const matches = this.#patterns.search(pattern, text, this.#budget)
     this.#guess.isUsed ||= matches === undefined
-    if (matches === undefined) this.#unchecked ??= `the pattern ${cite(pattern)}`
     return matches ?? this.#guess.matches
-  }
-
-  /** Returns a check that never fails, but notes a restriction if it applies to the value. */
-  #noting(restriction: string, applies: (value: unknown) => boolean = () => true): Check {
-    return value => {
-      if (this.#unchecked === undefined && applies(value)) this.#unchecked = restriction
-      return undefined
-    }
   }
 
   #translate(schema: Subschema, position: Position): AnySchema {
@@ -197,22 +180,14 @@ export class JsonSchemaValidator {
       this.#budget.spend(steps)
       result[name] = translated
     }
-    const unread = schema.unread ?? DYNAMIC_REFERENCES.find(name => name in keywords)
-    if (unread) checks.push(this.#noting(cite(unread)))
-    for (const [name, others] of Object.entries(UNTRACKED)) {
-      const other = others.find(one => beside?.has(one))
-      if (!other) continue
-      const applies = name === 'unevaluatedItems' ? hasItems : hasProperties
-      if (name in result && result[name] !== true)
-        checks.push(this.#noting(`${cite(name)} beside ${cite(other)}`, applies))
-      delete result[name]
-    }
+    for (const [name, others] of Object.entries(UNTRACKED))
+      if (others.some(other => beside?.has(other))) delete result[name]
     if (keywords.properties && !own.properties && (beside || keywords.additionalProperties))
       result.properties = objectOf(keywords.properties, () => true)
     const names = Object.keys(result.properties ?? {})
     this.#spendOn(names, 1 + layers)
     this.#names += names.length
-    this.#adapt(result, schema, checks)
+    this.#adapt(result, schema)
     // ajv notes each name that it has evaluated, and `unevaluatedProperties` compares each key with them all.
     const perValue = beside || layers > 0 ? (names.length * (1 + layers)) >> 2 : 0
     const perKey =
@@ -307,18 +282,18 @@ export class JsonSchemaValidator {
   }
 
   /** Rewrites what older drafts say in other words, and what ajv would get wrong. */
-  #adapt(result: Translation, { keywords, place }: Subschema, checks: Check[]): void {
+  #adapt(result: Translation, { keywords, place }: Subschema): void {
     if (place.document.draft !== 2020 && keywords.prefixItems) result.items = result.additionalItems
     if (keywords.exclusiveMinimum === true) result.exclusiveMinimum = result.minimum
     if (keywords.exclusiveMaximum === true) result.exclusiveMaximum = result.maximum
     // biome-ignore lint/suspicious/noThenProperty: without it, ajv forgets what `if` has evaluated.
     if (keywords.if) result.then ??= { check: () => undefined }
     const patterns = Object.entries((result.patternProperties ?? {}) as Translation).map(
-      ([pattern, schema]) => {
-        if (this.#patterns.search(pattern, '', this.#budget) !== undefined) return [`(?:${pattern})`, schema]
-        checks.push(this.#noting(`the pattern ${cite(pattern)}`, hasProperties))
-        return ['(?:)', true] // it may match any name
-      },
+      ([pattern, schema]) =>
+        // A pattern that we cannot run may match any name.
+        this.#patterns.search(pattern, '', this.#budget) === undefined
+          ? ['(?:)', true]
+          : [`(?:${pattern})`, schema],
     )
     // ajv skips a property with this name.
     const proto = Object.getOwnPropertyDescriptor(result.properties ?? {}, '__proto__')
@@ -380,14 +355,6 @@ export class JsonSchemaValidator {
     this.#budget.spend(key.length >> 7)
     return key
   }
-}
-
-function hasItems(value: unknown): boolean {
-  return Array.isArray(value) && value.length > 0
-}
-
-function hasProperties(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0
 }
 
 /** Returns the number of tests that ajv makes for a schema, without those of its subschemas. */
