@@ -134,7 +134,7 @@ export class SegmentRepairs {
   }
 
   /** Hands over, unless the other replicas have just failed to read the same batch. */
-  #transferLeadership(repair: Repair): void {
+  #transferLeadership(repair: Repair, { onlyToIntact = false } = {}): void {
     const { clock, quorum } = this.#options
     const replica = this.#replicaOf(repair)
     const isDue = repair.obstacle !== 'no copy' && clock.mono() >= repair.nextTransferAt
@@ -144,7 +144,8 @@ export class SegmentRepairs {
     const ready = replica.followers!.inSyncAt(log.committedEnd).sort((a, b) => a - b)
     // If all are damaged, each broker picks the next higher id. The one with a good copy then gets its turn.
     const nodeId = nodeOf(replica.id)
-    const successor = ready.find(id => !damaged.includes(id)) ?? ready.find(id => id > nodeId) ?? ready[0]
+    const intact = ready.find(id => !damaged.includes(id))
+    const successor = onlyToIntact ? intact : (intact ?? ready.find(id => id > nodeId) ?? ready[0])
     if (successor === undefined) return
     repair.nextTransferAt = clock.mono() + backoffMs(repair.transfers++, TRANSFER_BACKOFF)
     quorum.replicas.transfers.ask([{ group, nodeId, term, inSync }], successor)
@@ -176,7 +177,7 @@ export class SegmentRepairs {
       log.damagedSegments.delete(segment)
     } else {
       // No other voter can be removed until an intact replica leads.
-      if (this.#hasIntactSuccessor(repair)) this.#transferLeadership(repair)
+      this.#transferLeadership(repair, { onlyToIntact: true })
       this.#schedule(repair, backoffMs(repair.attempts++, REPAIR_BACKOFF))
     }
     this.#announce()
@@ -247,12 +248,6 @@ export class SegmentRepairs {
     // Two damaged replicas can fill a third one between them, but a single one cannot.
     if (others.length === 1 && patchPeers.damagedIn(replica.identity).includes(others[0]!)) return false
     return others.filter(nodeId => replicas.isAlive(nodeId)).length * 2 > others.length
-  }
-
-  #hasIntactSuccessor(repair: Repair): boolean {
-    const { identity, committedEnd } = repair.log
-    const ready = this.#replicaOf(repair)?.followers?.inSyncAt(committedEnd) ?? []
-    return ready.some(nodeId => !this.#options.quorum!.patchPeers.damagedIn(identity).includes(nodeId))
   }
 
   #report({ log, segment }: Repair, { position, offset, reason, isApproximate }: SegmentDamage): void {
