@@ -93,7 +93,7 @@ test('contains only the program and its documentation', () => {
 
 test('has the target of every link in its pages', () => {
   const cwd = join(installed, 'node_modules', 'loggerhead')
-  const pages = globSync('**/*.md', { cwd })
+  const pages = globSync('**/*.md', { cwd, exclude: ['node_modules/**'] })
   expect(pages).toContain(join('docs', 'troubleshooting.md'))
   expect(findDeadLinks(cwd, pages)).toEqual([])
 })
