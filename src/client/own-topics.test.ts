@@ -10,8 +10,9 @@ test('topics of the command line and of the embedded API keep old records for a 
     expect(code, notes.join()).toBe(0)
   }
   await run('topic create typed')
+  await run('produce produced --allow-auto-topic-creation')
   await broker.createTopic('called')
-  for (const topic of ['declared', 'typed', 'called', 'used']) {
+  for (const topic of ['declared', 'typed', 'produced', 'called', 'used']) {
     await broker.produce(topic, [
       { value: 'finished', timestamp: 1 },
       { value: 'waiting', timestamp: 1 },

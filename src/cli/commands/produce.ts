@@ -1,10 +1,12 @@
 /** `loggerhead produce TOPIC [@FILE…]`: sends records from standard input or from files. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { fileSizeOf } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
+import { createOwnTopicOnUse } from '../../client/own-topics.ts'
 import { type OutgoingRecord, Producer } from '../../client/producer.ts'
+import { findBrokerSetting } from '../../client/share/share-settings.ts'
 import { Compression, type CompressionName } from '../../protocol/compression.ts'
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
@@ -39,6 +41,8 @@ interface ProduceOptions extends ClusterFlags {
   keySchema?: string
   message?: string
   allowAutoTopicCreation?: boolean
+  /** Set by `kafka-console-producer`, whose topics must expire as in Kafka. */
+  kafkaDefaults?: boolean
 }
 
 const examples = `
@@ -79,6 +83,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--message <name>', 'Protobuf message type for values (default: the first in the schema)')
     .option('--acks <acks>', 'all, 1 or 0', 'all')
     .option('--allow-auto-topic-creation', 'let the broker create the topic if it does not exist')
+    .addOption(new Option('--kafka-defaults').hideHelp())
     .addHelpText('after', examples)
   withClusterFlags(withUrlOption(command, REGISTRY)).action(
     (topic: string, files: string[], options: ProduceOptions) => {
@@ -162,6 +167,10 @@ async function encoderFrom(
 
 async function openTopic(client: KafkaClient, topic: string, options: ProduceOptions): Promise<void> {
   if (options.allowAutoTopicCreation) {
+    const [known] = await client.refresh([topic])
+    const isOwn = !options.kafkaDefaults && known!.partitions.length === 0
+    if (isOwn && (await findBrokerSetting(client, 'auto.create.topics.enable')) !== 'false')
+      await createOwnTopicOnUse(client, topic)
     await client.requireTopic(topic, { allowCreate: true })
     return
   }

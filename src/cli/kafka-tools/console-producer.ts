@@ -60,7 +60,11 @@ async function produce(tool: ToolRun): Promise<void> {
   if (tool.terminal.isTyped)
     tool.terminal.note(`type records for ${topic}, one per line; Ctrl-D ends the input`)
   const options = [`--acks=${acks}`, `--compression=${codec}`, `--format=${FORMAT}`]
-  await tool.silently(['produce', ...options, '--allow-auto-topic-creation'], [topic], records())
+  await tool.silently(
+    ['produce', ...options, '--allow-auto-topic-creation', '--kafka-defaults'],
+    [topic],
+    records(),
+  )
   if (problem) throw problem
 }
 

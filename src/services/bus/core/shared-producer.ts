@@ -11,9 +11,8 @@
 import { LRUCache } from 'lru-cache'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { createOwnTopics } from '../../../client/own-topics.ts'
+import { createOwnTopicOnUse } from '../../../client/own-topics.ts'
 import { type OutgoingRecord, Producer, sizeOfAll } from '../../../client/producer.ts'
-import { isTemporary } from '../../../client/retry.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
 import { AclOperation } from '../../../security/acl.ts'
@@ -131,7 +130,7 @@ export class SharedProducer {
     const client = await host.topics.client(principal)
     const allowCreate = host.settings.value('auto.create.topics.enable')
     try {
-      if (isOwn && allowCreate && !isSystemTopic(name)) await createOwnTopic(client, name)
+      if (isOwn && allowCreate && !isSystemTopic(name)) await createOwnTopicOnUse(client, name)
       await client.requireTopic(name, { allowCreate })
     } finally {
       await client.close()
@@ -228,15 +227,6 @@ export class SharedProducer {
     this.#bytes += bytes
     session.bytes += bytes
   }
-}
-
-/** Leaves a final refusal to the lookup that follows, which explains it as it does for a producer. */
-function createOwnTopic(client: KafkaClient, name: string): Promise<void> {
-  return client.retry(async () => {
-    const topic = { name, partitions: -1, replicationFactor: -1, configs: new Map() }
-    const { error } = (await createOwnTopics(client, [topic]))[0]!
-    if (error && isTemporary(error)) throw error
-  })
 }
 
 export function unknownPartition({ name, partitions }: TopicImage, partition: number): KafkaError {
