@@ -161,6 +161,13 @@ class Redrive {
       if (letter && sentByConsole.has(record.offset)) this.#seen.add(identityOf(letter))
       else if (letter) letters.push(letter)
     }
+    // A group loses its offsets when its topic is recreated, and a skipped letter is behind the bookmark.
+    const early = letters.find(({ topic, topicId, copy }) => !topics.has(topic) && topicId && copy)
+    if (early && unverified !== 'skip')
+      throw new InputError(
+        `cannot send ${placeOf(early)}, because ${group} does not consume ${early.topic} now: start a worker ` +
+          'for that topic first, or add --unverified skip',
+      )
     for (const letter of letters.filter(({ topic }) => topics.has(topic))) {
       await this.#check(to ?? letter.topic)
       // A skipped letter is behind the bookmark, so the user must choose before the run goes on.

@@ -238,6 +238,18 @@ test.each([
   },
 )
 
+test('redrive keeps the copy for a recreated topic until the group consumes that again', async () => {
+  const { broker, cli, lines, reject } = await start('errors.deadletterqueue.copy.record.enable=true')
+  await reject(1)
+  await broker.deleteTopic('mails')
+  await broker.createTopic('mails')
+  const notes = [expect.stringContaining('mailer does not consume mails now')]
+  expect(await cli('group redrive mailer')).toMatchObject({ code: 1, notes })
+  await lines('group seek mailer --share --topics mails --to start')
+  await lines('group redrive mailer')
+  expect(await broker.records('mails')).toMatchObject([{ value: 'a' }])
+})
+
 test('redrive sends the copies of different records that have had the same offset', async () => {
   const { broker, lines, sentAgain } = await start()
   await lines('consume mails --share mailer -n 1')
