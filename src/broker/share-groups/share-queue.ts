@@ -295,7 +295,7 @@ export class ShareQueue implements DeadlineEntry, DeadLetterSource {
             ? 'share.auto.offset.reset is not set'
             : 'it has no position after a restore'
           const remedy =
-            "To deliver them, stop the group's members and run `loggerhead group seek --to start`"
+            "To deliver them, stop the group's members and run `loggerhead group seek GROUP --to start`"
           this.#warn(
             { event: 'share-backlog-skipped' },
             `skipped the records before offset ${startOffset}, because ${why}. ${remedy}`,

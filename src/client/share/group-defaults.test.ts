@@ -5,6 +5,7 @@ import { configure } from '../../../test/workloads/topics.ts'
 import { KEEP_ALL_CONFIGS, QUEUE_TOPIC_CONFIGS } from '../../protocol/queue-topics.ts'
 import { describeConfigs } from '../admin/configs.ts'
 import { startQueue } from '../queue/job-queue.ts'
+import { deleteTopics } from '../topics.ts'
 import { prepareShareGroup } from './share-start.ts'
 
 const CONSENT = 'errors.deadletterqueue.group.enable'
@@ -116,6 +117,20 @@ test('a topic that a consumer has created before becomes fit for dead letters, u
       ...LETTER_CONFIGS,
       'retention.ms': '47000',
     })
+  }))
+
+test('the next worker creates the dead-letter topic again after somebody has deleted it', () =>
+  playWorkers(async (fixture, cluster) => {
+    await fixture.work(() => {})
+    await deleteTopics(cluster.client, ['dlq.g'])
+    await fixture.work(() => {}, {}, 'next')
+    expect(await ownSettings(cluster, 'topic', 'dlq.g')).toEqual(LETTER_CONFIGS)
+  }))
+
+test('a group whose dead-letter topic would collide with another learns the remedy', () =>
+  playWorkers(async fixture => {
+    await fixture.work(() => {}, { group: 'a.b' })
+    await expect(fixture.work(() => {}, { group: 'a_b' }, 'other')).rejects.toThrow(LETTER_TOPIC)
   }))
 
 test('a queue and a worker create topics in which only finished jobs expire, also after a deletion', () =>

@@ -59,7 +59,12 @@ export async function isNewGroup(client: KafkaClient, group: string): Promise<bo
 export async function setUpShareGroup(client: KafkaClient, start: ShareSettings, isNew?: boolean) {
   isNew ??= await isNewGroup(client, start.group)
   const support = await readShareSupport(client)
-  if (!isNew) return await configureShareGroup(client, { ...start, config: supported(start.config, support) })
+  if (!isNew) {
+    await configureShareGroup(client, { ...start, config: supported(start.config, support) })
+    // The members of an existing group start even without the rights for this.
+    if (support.hasDeadLetters) await restoreLetterTopic(client, start).catch(() => {})
+    return
+  }
   try {
     await setUpNewGroup(client, start, support)
   } catch (error) {
@@ -94,10 +99,26 @@ async function setUpNewGroup(client: KafkaClient, start: ShareSettings, support:
     await requireBrokerLimit(client)
   if (name)
     await ensureDeadLetterTopic(client, { name, topics, writer }).catch(error => {
+      // The topics of the groups `a.b` and `a_b` collide.
+      if (error.error === 'INVALID_TOPIC_EXCEPTION')
+        throw new KafkaError(
+          error.error,
+          `${error.message}; choose another name with the setting ${LETTER_TOPIC}`,
+        )
       // Whoever has named the topic for the group is also the user who writes its letters.
       if (name !== stored || error.error !== 'TOPIC_AUTHORIZATION_FAILED') throw error
     })
   await configureShareGroup(client, change)
+}
+
+/** People delete the topic to empty it. The broker would then hold the group's failed jobs for ever. */
+async function restoreLetterTopic(client: KafkaClient, { group, topics }: ShareSettings): Promise<void> {
+  const name = chosenIn(
+    await findSettings(client, { type: 'group', name: group }, [LETTER_TOPIC]),
+    LETTER_TOPIC,
+  )
+  if (name && name === (await defaultDeadLetterTopicOf(client, group, topics)))
+    await ensureDeadLetterTopic(client, { name, topics, writer: 'broker' })
 }
 
 /** In Kafka 4.2, only brokers have a delivery limit. A member that guessed it could miss a dead letter. */
