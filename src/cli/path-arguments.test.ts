@@ -44,7 +44,24 @@ test.each([
 })
 
 test('tells URLs from paths that contain a colon', () => {
-  const urls = ['gs://b', 'HTTPS://host/a', 'file:///data', 'file:/data', 's3:/joined', 'git+ssh://host']
-  const paths = ['C:/data', 'c:\\data', './s3://b', '/backups/12:00/a', '2027-01-01T12:/a', 'monday:noon']
+  const urls = [
+    'gs://b',
+    'HTTPS://host/a',
+    'file:///data',
+    'file:/data',
+    's3:/joined',
+    'git+ssh://host',
+    'ann@host:/backups',
+    'ann@host:backups',
+  ]
+  const paths = [
+    'C:/data',
+    'c:\\data',
+    './s3://b',
+    '/backups/12:00/a',
+    '2027-01-01T12:/a',
+    'monday:noon',
+    'kafka@12:00',
+  ]
   expect([...urls, ...paths].filter(validateLocalPath)).toEqual(urls)
 })
