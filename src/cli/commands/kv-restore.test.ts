@@ -204,3 +204,12 @@ test('refuses the settings of a cluster', async () => {
     notes: [expect.stringContaining('must belong to a single broker, not a cluster')],
   })
 })
+
+test('restores a snapshot of commit 5f19fc2c, and says that it does not record its protection', async () => {
+  const file = join(folder, 'released.db')
+  const packed = readFileSync(new URL('../../kv/backup/testdata/5f19fc2c-snapshot.db.gz', import.meta.url))
+  await writeFile(file, gunzipSync(packed))
+  const { code, lines, notes } = await runCommand(['kv', 'restore', file, '--data', join(folder, 'released')])
+  expect([code, lines[0]]).toEqual([0, expect.stringMatching(/^1 key /)])
+  expect(notes).toEqual([expect.stringContaining('does not record whether its keys were protected')])
+})

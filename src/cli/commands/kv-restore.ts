@@ -92,6 +92,10 @@ async function restore(run: CommandRun<RestoreOptions>, path: string): Promise<v
   const file = await world.disk.open(path, { mode: 'read' })
   try {
     const snapshot = await openSnapshot(file, options)
+    if (!snapshot.recordsAccess)
+      run.terminal.note(
+        `${path} does not record whether its keys were protected, and has no users or roles: if they were, run loggerhead kv auth enable before clients connect`,
+      )
     const fillFrom = isForFolder ? fillFolder : fillRunning
     await fillFrom(run, world, snapshot)
   } finally {

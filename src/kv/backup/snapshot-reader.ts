@@ -49,11 +49,13 @@ export class SnapshotReader {
   readonly leases: readonly LeaseTerm[]
   /** The users and roles, if they protect the keys. */
   readonly access: SavedAccess | undefined
+  /** False if the file does not say whether its keys were protected, as those of 1.0.0-rc.1 do not. */
+  readonly recordsAccess: boolean
 
   private constructor(
     file: File,
     bolt: BoltFile,
-    state: Pick<SnapshotReader, 'revision' | 'compactedRevision' | 'leases' | 'access'>,
+    state: Pick<SnapshotReader, 'revision' | 'compactedRevision' | 'leases' | 'access' | 'recordsAccess'>,
   ) {
     this.#file = file
     this.#bolt = bolt
@@ -61,6 +63,7 @@ export class SnapshotReader {
     this.compactedRevision = state.compactedRevision
     this.leases = state.leases
     this.access = state.access
+    this.recordsAccess = state.recordsAccess
   }
 
   /** Reads the whole snapshot. Throws if it is damaged, or has a key that the store cannot have. */
@@ -86,7 +89,7 @@ export class SnapshotReader {
       revision,
       compactedRevision,
       leases,
-      access: await readAccess(bolt),
+      ...(await readAccess(bolt)),
     })
   }
 
@@ -96,15 +99,17 @@ export class SnapshotReader {
   }
 }
 
-async function readAccess(bolt: BoltFile): Promise<SavedAccess | undefined> {
+async function readAccess(bolt: BoltFile): Promise<Pick<SnapshotReader, 'access' | 'recordsAccess'>> {
   const read = async (bucket: string) => (await Array.fromAsync(bolt.entriesOf(bucket))).flat()
   const isEnabled = ({ key, value }: BoltEntry) =>
     key.equals(AUTH_ENABLED.key) && value.equals(AUTH_ENABLED.value)
-  if (!(await read(EtcdBucket.AUTH)).some(isEnabled)) return undefined
-  return {
+  const auth = await read(EtcdBucket.AUTH)
+  if (!auth.some(isEnabled)) return { access: undefined, recordsAccess: auth.length > 0 }
+  const access = {
     users: (await read(EtcdBucket.USERS)).map(({ value }) => decodeStored(SavedUser, value)),
     roles: (await read(EtcdBucket.ROLES)).map(({ value }) => decodeStored(SavedRole, value)),
   }
+  return { access, recordsAccess: true }
 }
 
 const COMPACTIONS: readonly string[] = [MetaKey.SCHEDULED_COMPACTION, MetaKey.FINISHED_COMPACTION]

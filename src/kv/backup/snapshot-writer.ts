@@ -177,7 +177,10 @@ function bucketsOf<Value extends Sized>(
 function accessBucketsOf(access: SnapshotSource['access']): NewBucket<Buffer>[] {
   const { users = [], roles = [] } = access ?? {}
   const entries = {
-    [EtcdBucket.AUTH]: access ? [AUTH_ENABLED, { key: Buffer.from(AUTH_REVISION), value: number64(1) }] : [],
+    [EtcdBucket.AUTH]: [
+      ...(access ? [AUTH_ENABLED] : []),
+      { key: Buffer.from(AUTH_REVISION), value: number64(1) },
+    ],
     [EtcdBucket.USERS]: users.map(user => ({
       key: Buffer.from(user.name!),
       value: encodeMessage(SavedUser, user),
