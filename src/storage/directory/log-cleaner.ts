@@ -21,6 +21,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, isControl, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { type CleaningOptions, type CleaningResult, cleanLog } from '../log/compaction/cleaner-run.ts'
 import {
@@ -281,7 +282,7 @@ export class LogCleaner {
     const { isIndexed, isBackground, tier } = log.settings
     if (isIndexed) return this.collectors.get(log.folder)
     // These move their start because the bucket, or a later part of the log, has the same data.
-    if (tier || isBackground || log.startOffset === 0) return undefined
+    if (tier || isBackground || log.topic === SHARE_STATE_TOPIC || log.startOffset === 0) return undefined
     return this.#startErasers.getOrInsertComputed(log, () => new StartEraser(log, this.#options.clock))
   }
 
