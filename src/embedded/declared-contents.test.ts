@@ -35,7 +35,7 @@ function command(
   user = 'admin',
 ) {
   const login = { LOGGERHEAD_USER: user, LOGGERHEAD_PASSWORD: user === 'admin' ? 'secret' : 'hunter2' }
-  return runCommand(line.split(' '), { env: { ...target.env, ...login }, input })
+  return runCommand(line.split(' '), { env: { ...target.env, ...login, APP_PASSWORD: 'hunter2' }, input })
 }
 
 const differences = async (target: Parameters<typeof command>[0], apply: ClusterDeclaration) =>
