@@ -93,9 +93,15 @@ export async function hasClusterSecret(options: ConfigOptions): Promise<boolean>
   return Boolean(config.value(name))
 }
 
-/** Loads only the id and the folders of a broker. So a command needs neither secrets nor key files. */
-export async function folderConfigFrom(options: ConfigOptions): Promise<Config> {
-  return loadConfig({ ...(await sourcesOf(options)), only: ['node.id', 'broker.id', 'log.dirs', 'log.dir'] })
+/** Loads only a broker's id and folders, and `others`. So a command needs neither secrets nor key files. */
+export async function folderConfigFrom(
+  options: ConfigOptions,
+  others: readonly string[] = [],
+): Promise<Config> {
+  return loadConfig({
+    ...(await sourcesOf(options)),
+    only: ['node.id', 'broker.id', 'log.dirs', 'log.dir', ...others],
+  })
 }
 
 export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> {

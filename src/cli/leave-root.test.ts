@@ -48,6 +48,14 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
     expect(ownersIn(`${folder}/service/new`)).toEqual(new Set([`${USER}:true`]))
   })
 
+  test("does not read root's settings again once a start runs as the broker's user", async () => {
+    const { folder, loggerhead } = await prepare()
+    await writeFile(`${folder}/private/settings`, `log.dirs=${folder}/service/old`)
+    // The health file is the last step before the broker starts, so its failure ends the command.
+    const { stderr } = loggerhead('start --port 0 -c private/settings --health-file private/health')
+    expect(stderr).toContain('private/health')
+  })
+
   test('says how to create a data folder that the owner of the backup may not create', async () => {
     const { folder, loggerhead } = await prepare()
     const remedy = `install -d -o ${USER} -m 700 ${folder}/data`

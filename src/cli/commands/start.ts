@@ -160,9 +160,10 @@ async function start(options: StartOptions, terminal: Terminal): Promise<void> {
   const { logger, isPretty, held } = log
   const world = nodeWorld({ ownsProcess: true })
   const folder = config.logDirs[0]!
+  const sources = await sourcesOf(given) // the broker's user may be unable to read root's files
   if (!isSupervised) await startAsBrokerUser({ terminal, options }, config.logDirs)
   await requireNoCluster(world.disk, folder)
-  await requireNoHiddenFolder(world.disk, config, await sourcesOf(given))
+  await requireNoHiddenFolder(world.disk, config, sources)
   if (options.healthFile) await writeHealthFile(world.disk, options.healthFile, config)
   // The process that supervises the nodes logs this once for all of them, and holds their lines back itself.
   if (isSupervised) held.release()

@@ -12,11 +12,11 @@ const VARIABLE = 'KAFKA_LOG_DIRS'
 export async function requireNoHiddenFolder(
   disk: Disk,
   config: Config,
-  { files = [] }: ConfigSources,
+  { files = [], secrets }: ConfigSources,
 ): Promise<void> {
   // The image's own file names a directory, which another user id may be unable to read.
   if (config.origin('log.dirs') !== VARIABLE || config.value('loggerhead.container')) return
-  const ofFiles = loadConfig({ files, only: ['log.dirs', 'log.dir'] })
+  const ofFiles = loadConfig({ files, secrets, only: ['log.dirs', 'log.dir'] })
   const origin = ofFiles.origin('log.dirs') ?? ofFiles.origin('log.dir')
   if (origin === undefined || (await findUsed(disk, config.logDirs))) return
   const hidden = await findUsed(disk, ofFiles.logDirs)

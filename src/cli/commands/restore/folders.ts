@@ -20,11 +20,11 @@ import { processUserId } from '../../../base/runtime.ts'
 import { ConfigResourceCode, type TopicImage } from '../../../cluster/metadata/metadata-image.ts'
 import { isTiered } from '../../../cluster/metadata/tier-table.ts'
 import { synonymsOf } from '../../../settings/broker-settings.ts'
-import { type Config, loadConfig } from '../../../settings/load.ts'
+import type { Config } from '../../../settings/load.ts'
 import { topicSettings } from '../../../settings/topic-settings.ts'
 import { checkDirectory } from '../../../storage/directory/check.ts'
 import { folderName } from '../../../storage/log/segment-names.ts'
-import { type ConfigOptions, folderConfigFrom, sourcesOf } from '../../config-options.ts'
+import { type ConfigOptions, folderConfigFrom } from '../../config-options.ts'
 import type { ExpiredOption } from '../../expired-option.ts'
 import { InputError } from '../../failure.ts'
 import { leaveRoot, type RootOptions } from '../../leave-root.ts'
@@ -49,7 +49,8 @@ type Run = CommandRun<FolderRestoreOptions>
 export async function restoreBrokers(run: Run, paths: readonly string[]): Promise<void> {
   const { terminal, options } = run
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
-  const config = await folderConfigFrom(options)
+  const expiryDefaults = EXPIRY_SETTINGS.flatMap(name => synonymsOf(topicSettings[name].broker!))
+  const config = await folderConfigFrom(options, expiryDefaults)
   const logDirs = config.logDirs.map(name => disk.absolute(name))
   await leaveRoot(run, logDirs)
   const plan = await readPlan(run, { disk, clock }, paths)
@@ -66,7 +67,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
     return printResult(run, { ...summary, restored: true, steps }, () => lines)
   }
   if (!options.dryRun && own.length > 0) await requireAccess(roots)
-  const expiring = await findExpiringIn(disk, plan, options, clock.wall())
+  const expiring = await findExpiringIn(disk, plan, config, clock.wall())
   // A dry run also verifies backups on a schedule, and most of them have some expired records.
   const isUndecided = options.dryRun && options.expired === undefined && expiring.length > 0
   if (isUndecided) terminal.note(`a restore requires a choice, because ${expiryText(expiring)}`)
@@ -145,9 +146,7 @@ function findTargets(
   return [{ nodeId, roots }]
 }
 
-async function findExpiringIn(disk: Disk, plan: RestorePlan, options: ConfigOptions, nowMs: number) {
-  const defaults = EXPIRY_SETTINGS.flatMap(name => synonymsOf(topicSettings[name].broker!))
-  const config = loadConfig({ ...(await sourcesOf(options)), only: ['node.id', 'broker.id', ...defaults] })
+function findExpiringIn(disk: Disk, plan: RestorePlan, config: Config, nowMs: number) {
   const folderOf = (topic: TopicImage, index: number) => {
     const stored = findSource(plan.backups, topic, index)?.backup.replicas.get(
       replicaKey(topic.topicId, index),
