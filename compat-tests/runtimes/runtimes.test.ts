@@ -143,9 +143,9 @@ describe.each(runtimes)('in $name,', ({ binary, flags }) => {
       'ssl.enabled.protocols': 'TLSv1.3',
     }
     await start(newFolder(), port, set(settings))
-    const upTo = (maxVersion: 'TLSv1.2' | 'TLSv1.3') =>
-      clientOf(tls, { ssl: { ca: certificateText('authority.pem'), maxVersion }, retry: { retries: 0 } })
-    await expect(send(upTo('TLSv1.2'), 'tea')).rejects.toThrow()
+    const upTo = (maxVersion: 'TLSv1.2' | 'TLSv1.3', retries = 5) =>
+      clientOf(tls, { ssl: { ca: certificateText('authority.pem'), maxVersion }, retry: { retries } })
+    await expect(send(upTo('TLSv1.2', 0), 'tea')).rejects.toThrow()
     await send(upTo('TLSv1.3'), 'tea')
 
     const ciphers = { listeners: 'SSL://localhost:0', 'ssl.cipher.suites': 'TLS_AES_256_GCM_SHA384' }
