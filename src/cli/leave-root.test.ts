@@ -3,10 +3,10 @@
  *
  * @module-tag system
  */
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { existsSync, globSync, readdirSync, statSync } from 'node:fs'
 import { chmod, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { createBroker } from '../index.ts'
@@ -48,12 +48,16 @@ describe.runIf(process.getuid?.() === 0)('a command of root', () => {
     expect(ownersIn(`${folder}/service/new`)).toEqual(new Set([`${USER}:true`]))
   })
 
-  test("does not read root's settings again once a start runs as the broker's user", async () => {
-    const { folder, loggerhead } = await prepare()
-    await writeFile(`${folder}/private/settings`, `log.dirs=${folder}/service/old`)
-    // The health file is the last step before the broker starts, so its failure ends the command.
-    const { stderr } = loggerhead('start --port 0 -c private/settings --health-file private/health')
-    expect(stderr).toContain('private/health')
+  test("starts a broker as its folder's user, with settings that only root may read", async () => {
+    const { folder } = await prepare()
+    const ports = ['kv', 'schemas'].map(name => `loggerhead.${name}.listeners=`)
+    await writeFile(`${folder}/private/settings`, [`log.dirs=${folder}/service/old`, ...ports].join('\n'))
+    const args = [PROGRAM, ...'start --port 0 --http-port 0 -c private/settings'.split(' ')]
+    const broker = spawn(process.execPath, args, { cwd: folder })
+    onTestFinished(() => void broker.kill('SIGKILL'))
+    let output = ''
+    for (const stream of [broker.stdout, broker.stderr]) stream.on('data', text => (output += text))
+    await expect.poll(() => output, { timeout: 50_000 }).toContain('"event":"ready"')
   })
 
   test('says how to create a data folder that the owner of the backup may not create', async () => {
