@@ -5,7 +5,7 @@
  * tsc first writes a declaration file for every source file, into a temporary folder.
  */
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { build, type Plugin } from 'rolldown'
@@ -27,6 +27,8 @@ const besideImporter: Plugin = {
  * Writes the declarations into a folder. Throws if the sources have type errors, after tsc has printed them.
  */
 export async function writeDeclarations(folder: string): Promise<void> {
+  // pnpm puts the temporary folder into `node_modules`, which the set-up has just emptied.
+  mkdirSync(tmpdir(), { recursive: true })
   const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-declarations-'))
   try {
     const tsc = [
