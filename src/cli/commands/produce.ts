@@ -41,7 +41,7 @@ interface ProduceOptions extends ClusterFlags {
   keySchema?: string
   message?: string
   allowAutoTopicCreation?: boolean
-  /** Set by `kafka-console-producer`, whose topics must expire as in Kafka. */
+  /** Set by our imitation of Kafka's producer tool, whose topics must expire as in Kafka. */
   kafkaDefaults?: boolean
 }
 

@@ -13,7 +13,7 @@ interface CreateOptions extends ClusterFlags {
   topicConfig: string[]
   dry?: boolean
   ifNotExists?: boolean
-  /** Set by `kafka-topics`, whose topics must expire as in Kafka. */
+  /** Set by our imitation of Kafka's topic tool, whose topics must expire as in Kafka. */
   kafkaDefaults?: boolean
 }
 
