@@ -22,6 +22,7 @@ import { lockFolder } from './folder-lock.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
 import { TaskThread, ThreadLostError } from './task-thread.ts'
+import { type WindowsAccess, windowsAccess } from './windows-access.ts'
 
 const {
   O_CREAT,
@@ -54,17 +55,20 @@ export class NodeDisk implements Disk {
   readonly #thread: TaskThread
   readonly #platform: NodeJS.Platform
   readonly #retrying: ReturnType<typeof retryingOn>
+  readonly #access: WindowsAccess | undefined
 
   /**
    * Creates a disk. `syncs` counts the syncs in progress, and several threads can share this counter. If
-   * `isBlocking` is true, calls on open files block the thread. Only tests name another `platform`.
+   * `isBlocking` is true, calls on open files block the thread. Only tests pass `platform` or `access`.
    */
   constructor({
     syncs = { underWay: 0 },
     isBlocking = false,
     thread = new TaskThread(),
     platform = process.platform,
+    access = windowsAccess,
   } = {}) {
+    this.#access = access
     this.#platform = platform
     this.#retrying = retryingOn(platform)
     this.#syncs = syncs
@@ -134,7 +138,7 @@ export class NodeDisk implements Disk {
 
   async makeDirectory(path: string): Promise<void> {
     requireLocalPath(path)
-    await makeFolders(path)
+    await makeFolders(path, this.#access)
   }
 
   async exists(path: string): Promise<boolean> {
@@ -184,6 +188,7 @@ export class NodeDisk implements Disk {
   }
 
   lock(path: string, holder: string, options: LockOptions = {}): Promise<DirectoryLock> {
+    this.#access?.keep(path)
     return lockFolder(path, holder, options)
   }
 
@@ -222,15 +227,22 @@ async function removeFilesIn(folder: string): Promise<void> {
  * Creates a folder and its missing parents. Node's own `recursive` never returns if a parent exists and still
  * answers ENOENT, as `/proc` and a deleted working directory do.
  */
-async function makeFolders(path: string, hasParent = dirname(path) === path): Promise<void> {
+async function makeFolders(
+  path: string,
+  access?: WindowsAccess,
+  hasParent = dirname(path) === path,
+): Promise<void> {
   try {
     await fs.promises.mkdir(path, OWNER_ONLY.folder)
+    await access?.closeToOthers(path, 'folder')
   } catch (error) {
     if (hasCode(error, 'ENOENT') && !hasParent) {
-      await makeFolders(dirname(path))
-      return makeFolders(path, true)
+      await makeFolders(dirname(path), access)
+      return makeFolders(path, access, true)
     }
     const found = await fs.promises.stat(path).catch(() => undefined)
     if (!found?.isDirectory()) throw error
+    // An operator's empty folder is about to get data, whose files would be closed on other systems.
+    if (access && (await fs.promises.readdir(path)).length === 0) await access.closeToOthers(path, 'folder')
   }
 }
