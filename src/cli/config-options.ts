@@ -83,13 +83,17 @@ export function withSettingsOptions(command: Command): Command {
  * over files, and options take precedence over both.
  */
 export async function configFrom(options: ConfigOptions): Promise<Config> {
-  return loadConfigWithSecrets(await sourcesOf(options), new NodeDisk())
+  return configFromSources(await sourcesOf(options))
+}
+
+export function configFromSources(sources: ConfigSources): Promise<Config> {
+  return loadConfigWithSecrets(sources, new NodeDisk())
 }
 
 /** Returns whether the settings have a secret for the cluster. The other settings need not be valid. */
 export async function hasClusterSecret(options: ConfigOptions): Promise<boolean> {
   const name = 'loggerhead.cluster.secret'
-  const config = await loadConfigWithSecrets({ ...(await sourcesOf(options)), only: [name] }, new NodeDisk())
+  const config = await configFromSources({ ...(await sourcesOf(options)), only: [name] })
   return Boolean(config.value(name))
 }
 

@@ -12,6 +12,7 @@ import {
   type ConfigOptions,
   collectSetting,
   configFrom,
+  configFromSources,
   sourcesOf,
   withConfigOptions,
   withSettings,
@@ -146,7 +147,8 @@ async function start(options: StartOptions, terminal: Terminal): Promise<void> {
   const defaults = options.default.map(one => ({ ...one, flag: 'default of --nodes', isDefault: true }))
   const given = { ...options, set: [...options.set, ...defaults] }
   const localTls = options.tls ? await import('../local-tls.ts') : undefined
-  const plain = await configFrom(given)
+  const sources = await sourcesOf(given)
+  const plain = await configFromSources(sources)
   const config = localTls
     ? await configFrom(withSettings(given, localTls.localTlsSettings(plain), '--tls'))
     : plain
@@ -160,7 +162,6 @@ async function start(options: StartOptions, terminal: Terminal): Promise<void> {
   const { logger, isPretty, held } = log
   const world = nodeWorld({ ownsProcess: true })
   const folder = config.logDirs[0]!
-  const sources = await sourcesOf(given) // the broker's user may be unable to read root's files
   if (!isSupervised) await startAsBrokerUser({ terminal, options }, config.logDirs)
   await requireNoCluster(world.disk, folder)
   await requireNoHiddenFolder(world.disk, config, sources)
