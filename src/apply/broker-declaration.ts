@@ -9,11 +9,13 @@ import type { DeclaredTopics } from '../broker/admin/topic-creation.ts'
 import type { DeclaredAccess } from '../broker/authentication/bootstrap-users.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ownClientOf } from '../broker/service-clients/own-client.ts'
+import { SAFE_FACTOR } from '../cluster/balance/growth.ts'
 import { planQuotaAlteration } from '../cluster/controller/client-quota-alteration.ts'
 import { ClientQuotas } from '../cluster/metadata/client-quotas.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { ServedBroker } from '../server/served-broker.ts'
 import { type RegistryControl, UncheckedRegistry } from '../services/registry/contract.ts'
+import { DEFAULT_FACTOR } from '../settings/default-replication.ts'
 import { parseGroupSettings } from '../settings/group-settings.ts'
 import type { Config } from '../settings/load.ts'
 import { requireTierRules } from '../settings/tiering/topic-rules.ts'
@@ -62,10 +64,12 @@ export class BrokerDeclaration implements DeclaredAccess, DeclaredTopics {
   constructor(declaration: Declaration, config: Config, replicasMax = config.quorum ? Infinity : 1) {
     requireAcceptable(declaration, config)
     const excessive = declaration.topics.filter(({ replicas }) => replicas && replicas.value > replicasMax)
-    const topics = declaration.topics.map(({ replicas, ...topic }) => ({
-      ...topic,
-      replicas: replicas && { ...replicas, value: Math.min(replicas.value, replicasMax) },
-    }))
+    const topics = declaration.topics.map(({ replicas, ...topic }) => {
+      if (!replicas || replicas.value <= replicasMax) return { ...topic, replicas }
+      // With the default, the topic gets its three replicas when the cluster grows.
+      const follows = replicas.value >= SAFE_FACTOR && config.value(DEFAULT_FACTOR) === replicasMax
+      return { ...topic, replicas: follows ? undefined : { ...replicas, value: replicasMax } }
+    })
     this.declaration = { ...declaration, topics }
     this.#topics = new Map(topics.map(topic => [topic.name, topic]))
     this.lowered = excessive.map(({ name, replicas }) => ({

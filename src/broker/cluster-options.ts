@@ -16,7 +16,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { OpenClusterOptions } from '../cluster/open-cluster-options.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import { registeredSettingsOf } from '../settings/agreement.ts'
-import { requireDefaultFactor } from '../settings/default-replication.ts'
+import { isDefaultChosen, requireDefaultFactor } from '../settings/default-replication.ts'
 import type { EffectiveSettings } from '../settings/effective-settings.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
@@ -68,6 +68,7 @@ export function controllerOf(config: Config): OpenClusterOptions['controller'] {
     nodeId: config.nodeId,
     defaultPartitions: config.value('num.partitions'),
     defaultReplicationFactor: metadata => requireDefaultFactor(config, metadata),
+    isDefaultChosen: metadata => isDefaultChosen(config, metadata),
     topicsMax: config.value('loggerhead.topics.max'),
     partitionsMax: config.value('loggerhead.partitions.max'),
     hasShare: user => hasAcls && user !== undefined && !superUsersOf(config).has(`User:${user}`),

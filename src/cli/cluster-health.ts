@@ -32,7 +32,7 @@ import type { KafkaClient } from '../client/kafka-client.ts'
 import { topicPartitionKey } from '../client/topic-partition.ts'
 import type { ConflictingNode } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { NodeProblems } from '../protocol/messages/describe-health.ts'
+import { type NodeProblems, REPLICATION_CHECK } from '../protocol/messages/describe-health.ts'
 import { locateBrokers } from './balance/brokers.ts'
 import { type FailureTolerance, failureToleranceOf } from './failure-tolerance.ts'
 import { partitionName } from './output/table.ts'
@@ -61,6 +61,8 @@ export interface ClusterHealthReport {
   readonly withoutVoters: readonly string[]
   /** The partitions with a replica that is not in sync. */
   readonly underReplicated: readonly string[]
+  /** Whether partitions wait for more replicas, because the cluster has grown. */
+  readonly isGrowing: boolean
   /** The partitions with fewer replicas in sync than `min.insync.replicas`. */
   readonly underMinInSync: readonly string[]
   /** The followers that are not in sync, although their brokers can be reached. */
@@ -119,7 +121,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealthRepo
     offline.filter(id => inSync.includes(id) && isReached(id)).map(broker => ({ broker, partition })),
   )
   const controller = quorum?.leader ?? client.view.controllerId
-  const { fullDisks, nodeWarnings, twins } = await readProblems(client, nodes)
+  const { fullDisks, nodeWarnings, twins, isGrowing } = await readProblems(client, nodes)
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks, twins].flat()
   // A hidden partition may have no leader.
   const isPartial = await hidesTopics(client).catch(orElse(false))
@@ -131,7 +133,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealthRepo
   const moving = quorum && short.length > 0 ? await listReassignments(client).catch(orElse([])) : []
   const survives = failureToleranceOf({ voters, topics, moving, isWorking, minInSyncOf, needsMajority })
   return {
-    healthy: controller >= 0 && problems.length === 0 && !isPartial,
+    healthy: controller >= 0 && problems.length === 0 && !isPartial && !isGrowing,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
     survives: quorum || controller < 0 ? survives : null,
@@ -142,6 +144,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealthRepo
     withoutMajority: leaderless.filter(one => lacksMajority(one, isReached)).map(({ name }) => name),
     withoutVoters: leaderless.filter(one => votersLeft(one, isReached).length === 0).map(({ name }) => name),
     underReplicated: short.map(({ name }) => name),
+    isGrowing,
     underMinInSync: underMinInSync.map(({ name }) => name),
     lagging,
     damaged,
@@ -178,6 +181,7 @@ async function readProblems(client: KafkaClient, nodes: readonly ProbedNode[]) {
   )
   return {
     nodeWarnings,
+    isGrowing: found.some(({ name }) => name === REPLICATION_CHECK),
     fullDisks: all.flatMap(({ nodeId: broker, full }) => full.map(directory => ({ broker, directory }))),
     twins: onceEach([...(await findTwins(client, brokers)), ...all.flatMap(({ twins }) => twins)]),
   }

@@ -68,20 +68,28 @@ export async function createTopics(
 
 /**
  * Returns the replication factor for a topic that takes after another one with `original` replicas. The
- * original may come from a single broker, and a broker may be down now, so the result is at least the default
- * of the cluster. `name` is the new topic, because the user may have rights on no other.
+ * original may come from a single broker, and a broker may be down now, so the result is −1 wherever the
+ * default of the cluster is as large. The topic then also grows with the cluster. `name` is the new topic,
+ * because the user may have rights on no other. Even with fewer running brokers, it gets `least` replicas.
  */
 export async function inheritedFactorOf(
   client: KafkaClient,
   name: string,
   original: number,
+  least = 1,
 ): Promise<number> {
-  const probe = { name, partitions: 1, replicationFactor: -1, configs: new Map() }
-  const [created] = await createTopics(client, [probe], { validateOnly: true })
-  const possible = Math.min(original, client.view.brokers.size)
+  const { error, replicationFactor } = await probeDefaults(client, name)
+  const wanted = Math.max(least, Math.min(original, client.view.brokers.size))
   // The broker withholds its default while brokers are joining, or if the user may not describe settings.
-  const isWithheld = created!.error ? created!.error.isRetriable : created!.replicationFactor === -1
-  return isWithheld && possible < 3 ? -1 : Math.max(possible, created!.replicationFactor)
+  const isWithheld = error ? error.isRetriable : replicationFactor === -1
+  const suffices = isWithheld ? wanted < 3 && least === 1 : replicationFactor >= wanted
+  return suffices ? -1 : wanted
+}
+
+/** Returns what a topic would get without a replication factor, and does not create it. */
+export async function probeDefaults(client: KafkaClient, name: string): Promise<CreatedTopic> {
+  const probe = { name, partitions: 1, replicationFactor: -1, configs: new Map() }
+  return (await createTopics(client, [probe], { validateOnly: true }))[0]!
 }
 
 /** `isConfirmed` also deletes `_schemas`, and the log of a service that cannot open it. */

@@ -6,6 +6,7 @@ import type { Random } from '../base/random.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { LogSettings } from '../storage/log/log-settings.ts'
 import type { BalanceSettings } from './balance/goal.ts'
+import type { WantedFactors } from './balance/growth.ts'
 import type { ControllerSettings, TopicPartitionReplica } from './controller/controller.ts'
 import type { ClusterId } from './links/cluster-id.ts'
 import type { OwnRegistration } from './membership/broker-registrar.ts'
@@ -49,10 +50,8 @@ export interface OpenClusterOptions {
   isCordoned?: (directory: LogDirectory) => boolean
   /** The names of the topics whose partitions all brokers need. */
   everywhereTopics?: readonly string[]
-  /** The names of the topics that get five replicas when five nodes vote. */
-  growingTopics?: readonly string[]
-  /** Returns whether a topic would be among them with suitable settings. It may have grown in the past. */
-  mayGrowWithVoters?: (topic: string) => boolean
+  /** Returns the numbers of replicas to which topics grow. */
+  wantedFactors?: (metadata: MetadataImage, hasFiveVoters: boolean) => WantedFactors
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters?: () => readonly string[]
   /** The names of internal topics. */

@@ -120,6 +120,22 @@ test('a single broker takes the file of a cluster, and the option `topics` besid
   expect(broker.topics().map(({ partitions }) => partitions.length)).toEqual([2, 1])
 })
 
+test('a topic gets the three replicas that a single broker could not give it', {
+  tags: 'system',
+}, async () => {
+  const dataDir = await temporaryFolder()
+  const apply = { topics: { three: { replicas: 3 }, one: { replicas: 1 } } }
+  await (await createBroker({ dataDir: `${dataDir}/1`, apply, topics: ['any'] })).close()
+  await using cluster = await createCluster({ dataDir, config: { 'loggerhead.balance.mode': 'all' } })
+  const list = async () =>
+    JSON.parse((await runCommand(['topic', 'list', '--json', '-b', cluster.brokers[0]!])).lines[0]!)
+  await expect.poll(list, { timeout: 20_000 }).toMatchObject([
+    { name: 'any', replicas: 3 },
+    { name: 'one', replicas: 1 },
+    { name: 'three', replicas: 3 },
+  ])
+})
+
 test('a declared topic that a client creates by using it is as declared', async () => {
   const apply = { topics: { a: { partitions: 3, config: { 'retention.ms': '1s' } } } } as const
   await using broker = await createBroker({ apply })

@@ -19,7 +19,7 @@ import {
   type SettingValueOf,
   synonymsOf,
 } from './broker-settings.ts'
-import { DEFAULT_FACTOR } from './default-replication.ts'
+import { DEFAULT_FACTOR, FACTOR_SETTINGS, hasOwnFactor } from './default-replication.ts'
 import { type EffectiveSettings, findDynamicValue } from './effective-settings.ts'
 import type { Config } from './load.ts'
 import { inMs } from './topic-settings.ts'
@@ -35,12 +35,13 @@ interface Variant {
 }
 
 /** Returns the values that a broker registers. For all other settings that must agree, it has the default. */
-export function registeredSettingsOf({ table, given }: Config): { name: string; value: string }[] {
-  return [...table.values()].flatMap(({ name, setting }) => {
-    const value = given.get(name)?.text
-    // A replication factor of 1 is a choice. Without one, the factor depends on the cluster.
-    const isDefault = value === setting.default && name !== DEFAULT_FACTOR
-    return setting.mustAgree && value !== undefined && !isDefault ? { name, value } : []
+export function registeredSettingsOf(config: Config): { name: string; value: string }[] {
+  return [...config.table.values()].flatMap(({ name, setting }) => {
+    const value = config.given.get(name)?.text
+    // The controller needs the replication factors, and even 1 is a choice there.
+    const factor = FACTOR_SETTINGS.find(one => one === name)
+    const isNeeded = factor ? hasOwnFactor(config, factor) : setting.mustAgree && value !== setting.default
+    return isNeeded && value !== undefined ? { name, value } : []
   })
 }
 

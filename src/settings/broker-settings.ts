@@ -128,7 +128,7 @@ export const kafkaSettings = {
     mustAgree: true,
     doc:
       'Replication factor of topics that are created automatically or without an explicit factor (-1). If ' +
-      'no broker sets it, a cluster uses 3 (or its number of nodes, if smaller).',
+      'no broker sets it, such topics get one replica for each node, up to 3, also as the cluster grows.',
   }),
   'delete.topic.enable': boolean(true, { mustAgree: true, doc: 'Whether clients can delete topics.' }),
   'fetch.max.bytes': int(57_671_680, {
@@ -396,8 +396,8 @@ export const kafkaSettings = {
     kafka: 3,
     min: 1,
     doc:
-      'Replication factor of __consumer_offsets, used when the topic is created. If unset, a cluster ' +
-      'uses 3 (or its number of nodes, if smaller) and raises it to 5 once it has five voters.',
+      'Replication factor of __consumer_offsets. If unset, it grows with the cluster to 3, and to 5 once ' +
+      'there are five voters.',
   }),
   'offsets.topic.segment.bytes': int(104_857_600, {
     min: 1,

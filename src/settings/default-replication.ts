@@ -1,22 +1,32 @@
 /**
- * Decides how many replicas a new topic gets if its creator states no number.
+ * Decides how many replicas a topic gets if its creator states no number, at first and as the cluster grows.
  *
  * Invariant: unless a setting asks for fewer, a topic never has fewer replicas because it was created while a
  * broker was down, or before all brokers of a new cluster had joined.
  */
+import { SAFE_FACTOR } from '../cluster/balance/growth.ts'
 import { isRemoved, type MetadataImage, targetNodesOf } from '../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { Config } from './load.ts'
 
 export const DEFAULT_FACTOR = 'default.replication.factor'
-/** The fewest replicas of which a majority survives the loss of one. */
-const SAFE_FACTOR = 3
+export const FACTOR_SETTINGS = [
+  DEFAULT_FACTOR,
+  'offsets.topic.replication.factor',
+  'transaction.state.log.replication.factor',
+  'share.coordinator.state.topic.replication.factor',
+] as const
+export type FactorSetting = (typeof FACTOR_SETTINGS)[number]
 
-/** Returns the value of `default.replication.factor` that is in effect. */
-export function defaultFactorOf(config: Config, metadata: MetadataImage): number {
+/** Returns the first of these settings that a broker was given, or else the factor that suits the cluster. */
+export function defaultFactorOf(
+  config: Config,
+  metadata: MetadataImage,
+  settings: readonly FactorSetting[] = [DEFAULT_FACTOR],
+): number {
   return (
-    findGivenFactor(config, metadata) ??
+    settings.map(name => findGivenFactor(config, metadata, name)).find(factor => factor !== undefined) ??
     Math.max(expectedBrokersOf(config, metadata), Math.min(SAFE_FACTOR, hostCountOf(config, metadata)))
   )
 }
@@ -29,6 +39,23 @@ export function requireDefaultFactor(config: Config, metadata: MetadataImage): n
     'LEADER_NOT_AVAILABLE',
     `new topics get ${factor} replicas, but only ${metadata.brokers.size} of the brokers have joined the ` +
       `cluster: start the others, or set ${DEFAULT_FACTOR} to a smaller number`,
+  )
+}
+
+/** Returns whether an operator has set `default.replication.factor`, rather than `--nodes` or `--workers`. */
+export function isDefaultChosen(config: Config, metadata: MetadataImage): boolean {
+  return config.isGiven(DEFAULT_FACTOR)
+    ? config.isChosen(DEFAULT_FACTOR)
+    : findGivenFactor(config, metadata) !== undefined
+}
+
+/**
+ * Returns whether this node was given a factor. The workers of one machine ask for one copy. A value that
+ * only comes from the list of nodes does not count, because a cluster can outgrow that list.
+ */
+export function hasOwnFactor(config: Config, name: FactorSetting): boolean {
+  return (
+    config.isChosen(name) || (config.isGiven(name) && (name === DEFAULT_FACTOR || config.value(name) === 1))
   )
 }
 
@@ -54,12 +81,16 @@ export function brokerCountOf(config: Config, metadata: MetadataImage): number {
 }
 
 /** The controller decides, but Kafka's files often have the setting only on the nodes that are brokers. */
-function findGivenFactor(config: Config, { brokers }: MetadataImage): number | undefined {
-  if (config.isGiven(DEFAULT_FACTOR)) return config.value(DEFAULT_FACTOR)
+function findGivenFactor(
+  config: Config,
+  { brokers }: MetadataImage,
+  setting: FactorSetting = DEFAULT_FACTOR,
+): number | undefined {
+  if (hasOwnFactor(config, setting)) return config.value(setting)
   // A broker without others may still have the registration of its former `node.id`.
   const others = config.quorum ? [...brokers].filter(([nodeId]) => nodeId !== config.nodeId) : []
   const values = others.flatMap(([, { settings }]) =>
-    (settings ?? []).filter(({ name }) => name === DEFAULT_FACTOR).map(({ value }) => Number(value)),
+    (settings ?? []).filter(({ name }) => name === setting).map(({ value }) => Number(value)),
   )
   return values.length > 0 ? Math.max(...values) : undefined
 }

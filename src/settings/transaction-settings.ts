@@ -24,8 +24,8 @@ export const transactionSettings = {
     kafka: 3,
     min: 1,
     doc:
-      'Replication factor of __transaction_state, used when the topic is created. If unset, a cluster ' +
-      'uses 3 (or its number of nodes, if smaller) and raises it to 5 once it has five voters.',
+      'Replication factor of __transaction_state. If unset, it grows with the cluster to 3, and to 5 once ' +
+      'there are five voters.',
   }),
   'transaction.state.log.segment.bytes': int(104_857_600, {
     min: 1,

@@ -6,6 +6,7 @@ import {
   SHARE_STATE_TOPIC,
   TRANSACTION_TOPIC,
 } from '../protocol/internal/topic-names.ts'
+import type { FactorSetting } from '../settings/default-replication.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 
@@ -18,6 +19,7 @@ export const offsetsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  factorSettings: ['offsets.topic.replication.factor'],
   create: (config, hosts) => ({
     partitions: config.value('offsets.topic.num.partitions'),
     replicationFactor: factorOf(config, 'offsets.topic.replication.factor', hosts),
@@ -34,6 +36,7 @@ export const transactionsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  factorSettings: ['transaction.state.log.replication.factor'],
   growsWithVoters: config => mayGrow(config, 'transaction.state.log.replication.factor'),
   create: (config, hosts) => ({
     partitions: config.value('transaction.state.log.num.partitions'),
@@ -56,6 +59,7 @@ export const shareStateTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  factorSettings: [SHARE_FACTOR, 'offsets.topic.replication.factor'],
   growsWithVoters: config => !config.isGiven(SHARE_FACTOR) && growsLikeOffsets(config),
   create: (config, hosts) => ({
     partitions: config.value('share.coordinator.state.topic.num.partitions'),
@@ -114,8 +118,6 @@ export const BROKER_TOPICS: readonly InternalTopic[] = [
   shareStateTopic,
 ]
 
-type FactorSetting = 'offsets.topic.replication.factor' | 'transaction.state.log.replication.factor'
-
 /**
  * Returns a replication factor. Its default follows the settings' list of nodes, and a cluster can outgrow
  * that.
@@ -142,6 +144,6 @@ export function growsLikeTopics(config: Config): boolean {
 }
 
 /** Returns whether nobody has asked for a replication factor. The workers of one machine ask for one copy. */
-function mayGrow(config: Config, setting: FactorSetting | 'default.replication.factor'): boolean {
+function mayGrow(config: Config, setting: FactorSetting): boolean {
   return !config.isChosen(setting) && !(config.isGiven(setting) && config.value(setting) === 1)
 }

@@ -1,10 +1,12 @@
 /** All internal topics by name, and what follows from their descriptions for the cluster's partitions. */
 import { assert } from '../base/assert.ts'
+import { SAFE_FACTOR } from '../cluster/balance/growth.ts'
 import { reservedNameOf } from '../cluster/controller/placement.ts'
 import type { OpenClusterOptions } from '../cluster/open-cluster-options.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
+import { defaultFactorOf } from '../settings/default-replication.ts'
 import type { Config } from '../settings/load.ts'
-import { BROKER_TOPICS, growsLikeOffsets } from './broker-topics.ts'
+import { BROKER_TOPICS, growsLikeOffsets, offsetsTopic } from './broker-topics.ts'
 import type { InternalTopic } from './internal-topic.ts'
 
 const KEEP_ALL = { 'retention.ms': -1, 'retention.bytes': -1, 'cleanup.policy': 'delete' }
@@ -31,16 +33,26 @@ export function findInternalTopic(table: InternalTopicTable, name: string): Inte
 export function clusterTopicsOf(
   table: InternalTopicTable,
   config: Config,
-): Pick<OpenClusterOptions, 'everywhereTopics' | 'growingTopics' | 'mayGrowWithVoters' | 'reservedTopics'> {
+): Pick<OpenClusterOptions, 'everywhereTopics' | 'wantedFactors' | 'reservedTopics'> {
   const topics = [...table.values()]
-  const mayGrowWithVoters = (name: string) =>
-    name === SCHEMAS_TOPIC || findInternalTopic(table, name)?.placement === 'some brokers'
+  const growing = [
+    ...topics.filter(({ placement }) => placement === 'some brokers'),
+    { ...offsetsTopic, name: SCHEMAS_TOPIC },
+  ]
   return {
     everywhereTopics: topics.filter(({ placement }) => placement === 'every broker').map(({ name }) => name),
-    growingTopics: [...table.keys(), SCHEMAS_TOPIC].filter(
-      name => mayGrowWithVoters(name) && (table.get(name)?.growsWithVoters ?? growsLikeOffsets)(config),
-    ),
-    mayGrowWithVoters,
+    wantedFactors: (metadata, hasFiveVoters) => ({
+      ofTopics: defaultFactorOf(config, metadata),
+      ofLogs: new Map(
+        growing.map(({ name, factorSettings, growsWithVoters = growsLikeOffsets }) => [
+          name,
+          // Five voters that survive two failures are of little use if groups and services do not.
+          hasFiveVoters && growsWithVoters(config)
+            ? 5
+            : Math.min(SAFE_FACTOR, defaultFactorOf(config, metadata, factorSettings)),
+        ]),
+      ),
+    }),
     reservedTopics: new Set(topics.map(({ name }) => name)),
   }
 }

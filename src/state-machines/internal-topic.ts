@@ -2,6 +2,7 @@
  * Describes an internal topic: one that only its owner in the broker writes. Everything that treats such a
  * topic differently reads it from this description. docs/internals/internal-topics.md shows how to add one.
  */
+import type { FactorSetting } from '../settings/default-replication.ts'
 import type { Config } from '../settings/load.ts'
 import type { ReplicatedLog } from './replicated-log.ts'
 
@@ -50,6 +51,11 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * `brokers` includes those that have yet to join a new cluster. Without this, the name is only reserved.
    */
   create?(config: Config, hosts: number, brokers: number): TopicShape
+  /**
+   * The settings that limit the replicas which the topic gets as the cluster grows to three brokers. The
+   * first one that is given counts. The default is `default.replication.factor`.
+   */
+  readonly factorSettings?: readonly FactorSetting[]
   /**
    * Returns whether the topic gets five replicas when five nodes vote, whatever it was created with. Only
    * those on `some brokers` are asked. The default is `growsLikeOffsets`.

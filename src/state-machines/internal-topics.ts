@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { Subscribers } from '../base/subscribers.ts'
+import { SAFE_FACTOR } from '../cluster/balance/growth.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
@@ -169,12 +170,12 @@ export class InternalTopics {
     if (!topic.create) return {}
     const sizes = [hostCountOf(config, cluster.metadata), brokerCountOf(config, cluster.metadata)] as const
     const { partitions, replicationFactor = -1 } = topic.create(config, ...sizes)
+    const { everywhereFactor, growth } = cluster.assignments
+    const withVoters = growth.factorOf(topic.name)
+    const factor = withVoters > SAFE_FACTOR ? Math.max(withVoters, replicationFactor) : replicationFactor
     return {
       partitions,
-      replicationFactor:
-        topic.placement === 'every broker'
-          ? cluster.assignments.everywhereFactor
-          : Math.max(cluster.assignments.leastFactors.get(topic.name) ?? -1, replicationFactor),
+      replicationFactor: topic.placement === 'every broker' ? everywhereFactor : factor,
       configs: Object.entries(configsOf(topic, config)).map(([name, value]) => ({
         name,
         value: String(value),

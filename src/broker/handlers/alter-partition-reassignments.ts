@@ -16,7 +16,12 @@ export const alterPartitionReassignments = handler(AlterPartitionReassignments, 
   async handle({ topics, allowReplicationFactorChange }, context) {
     const { broker, clientId } = context
     const moves = topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex, replicas: nodes }) => ({ topic: name, partitionIndex, nodes })),
+      partitions.map(({ partitionIndex, replicas: nodes, isConfirmed: isFactorChosen }) => ({
+        topic: name,
+        partitionIndex,
+        nodes,
+        isFactorChosen,
+      })),
     )
     const rules = {
       allowsOtherFactor: allowReplicationFactorChange,

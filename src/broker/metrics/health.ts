@@ -13,6 +13,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
 import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
+import { REPLICATION_CHECK } from '../../protocol/messages/describe-health.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
@@ -76,6 +77,7 @@ function warningsOf(parts: HealthSources): [name: string, reason: string | undef
     ['journal', directories.find(({ problem }) => problem)?.problem],
     ['records', findLosses(cluster.partitions)],
     ['cluster id', cluster.quorum?.twins.problem],
+    [REPLICATION_CHECK, cluster.assignments.balancer?.problem],
     ['settings', agreement.problem],
     ['data folder', cluster.folderDoubt],
     ['clock', time.problem],

@@ -6,13 +6,15 @@
  * continues it.
  */
 import { pause } from '../../base/clock.ts'
-import { listReassignments, reassignPartitions } from '../../client/admin/reassignments.ts'
+import { listReassignments, type Reassignment, reassignPartitions } from '../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { isTemporary } from '../../client/retry.ts'
 import { type TopicPartition, topicPartitionKey } from '../../client/topic-partition.ts'
 import { copiesOf, type PartitionMove } from '../../cluster/balance/plan.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { LeaderlessMonitor } from './leaderless-monitor.ts'
+
+export type RequestedMove = PartitionMove & Pick<Reassignment, 'isFactorChosen'>
 
 export interface MoveListener {
   /** Receives how many partitions still have to move. */
@@ -41,11 +43,11 @@ const INTERVAL_MS = 100
 
 export async function executeMoves(
   client: KafkaClient,
-  moves: readonly PartitionMove[],
+  moves: readonly RequestedMove[],
   watcher: MoveListener,
 ): Promise<MovesResult> {
   const failures: (TopicPartition & { error: KafkaError })[] = []
-  const isCopied = (move: PartitionMove) => copiesOf(move).length > 0
+  const isCopied = (move: RequestedMove) => copiesOf(move).length > 0
   // Moves that copy nothing are done at once, so they come first.
   const quick = new Set(moves.filter(move => !isCopied(move)))
   const slow = new Set(moves.filter(isCopied))
@@ -73,10 +75,10 @@ export async function executeMoves(
 
 /** Removes the first `count` moves that can begin, and returns them. */
 function take(
-  moves: Set<PartitionMove>,
+  moves: Set<RequestedMove>,
   count: number,
-  canBegin: (move: PartitionMove) => boolean,
-): PartitionMove[] {
+  canBegin: (move: RequestedMove) => boolean,
+): RequestedMove[] {
   const taken = moves.values().filter(canBegin).take(count).toArray()
   for (const move of taken) moves.delete(move)
   return taken
@@ -85,10 +87,10 @@ function take(
 /** Begins some moves, and returns those that the cluster refuses. */
 async function begin(
   client: KafkaClient,
-  moves: readonly PartitionMove[],
-): Promise<{ move: PartitionMove; error: KafkaError }[]> {
+  moves: readonly RequestedMove[],
+): Promise<{ move: RequestedMove; error: KafkaError }[]> {
   if (moves.length === 0) return []
-  const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
+  const wanted = moves.map(move => ({ ...move, nodes: move.to }))
   const results = await asking(client, () => reassignPartitions(client, wanted))
   const errors = new Map(results.map(one => [topicPartitionKey(one), one.error]))
   return moves.flatMap(move => {

@@ -10,6 +10,8 @@ import { type PartitionOutcome, type TopicPartition, topicPartitionKey } from '.
 /** The brokers that shall have a partition, the preferred leader first. Null cancels a move. */
 export interface Reassignment extends TopicPartition {
   readonly nodes: readonly number[] | null
+  /** Whether the partition keeps this number of replicas when the cluster grows. */
+  readonly isFactorChosen?: boolean
 }
 
 /** A partition that is moving. */
@@ -27,9 +29,10 @@ export async function reassignPartitions(
 ): Promise<PartitionOutcome[]> {
   const topics = [...Map.groupBy(moves, ({ topic }) => topic)].map(([name, some]) => ({
     name,
-    partitions: some.map(({ partition, nodes }) => ({
+    partitions: some.map(({ partition, nodes, isFactorChosen = false }) => ({
       partitionIndex: partition,
       replicas: nodes && [...nodes],
+      isConfirmed: isFactorChosen,
     })),
   }))
   const request = { topics, timeoutMs: client.timeoutMs }

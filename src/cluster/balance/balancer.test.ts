@@ -27,6 +27,7 @@ import {
 } from '../metadata/metadata-records.ts'
 import { Balancer, movingIn } from './balancer.ts'
 import type { BalanceSettings } from './goal.ts'
+import { Growth } from './growth.ts'
 
 const SETTINGS: BalanceSettings = {
   mode: 'all',
@@ -67,8 +68,7 @@ class World {
       settings: () => ({ ...SETTINGS, ...settings }),
       isController: () => this.isController,
       isEverywhere: topic => topic === 'everywhere',
-      mayGrowWithVoters: () => false,
-      leastFactors: () => new Map([['growing', 5]]),
+      growth: () => new Growth({ ofTopics: 3, ofLogs: new Map([['growing', 5]]) }, brokers),
       placement: () => ({ brokers: [...metadata.brokers.keys()].map(seen), directoryOn }),
       isUp: nodeId => this.reachedByOthers.has(nodeId),
       diskShareOf: nodeId => this.disks.get(nodeId),

@@ -21,7 +21,6 @@ import type { Clock } from '../../base/clock.ts'
 import { EventRing } from '../../base/collections/event-ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
-import { reservedNameOf } from '../controller/placement.ts'
 import { reassign, replaceLostIfAny, replicaChangesOf } from '../controller/reassignment.ts'
 import { losesObjectStore } from '../membership/cluster-object-store.ts'
 import {
@@ -40,6 +39,7 @@ import {
   replicasToKeep,
   type SeenBroker,
 } from './goal.ts'
+import { type Growth, SAFE_FACTOR } from './growth.ts'
 import {
   type BalanceGoal,
   copiesOf,
@@ -61,9 +61,7 @@ export interface BalancerOptions {
   isController: () => boolean
   /** Returns whether a topic follows the brokers by itself. */
   isEverywhere: (topic: string) => boolean
-  /** Returns the numbers of replicas that some topics need at least, by their reserved names. */
-  leastFactors: () => ReadonlyMap<string, number>
-  mayGrowWithVoters: (topic: string) => boolean
+  growth: () => Growth
   placement: () => Placement
   /** Returns whether any broker reaches another one. `placement` says whether this one does. */
   isUp: (nodeId: number) => boolean
@@ -119,6 +117,8 @@ export class Balancer {
   #restsUntil = -Infinity
   /** The state for which the last plan was made, unless that plan has found something to do. */
   #settled: string | undefined
+  /** The count behind `problem`, and the metadata for which it holds. Probes ask every few seconds. */
+  #unsafe: { readonly offset: number | undefined; readonly count: number } | undefined
   readonly #task: BackgroundTask
   /** Totals since the start, for metrics. */
   readonly counters = { plans: 0, moves: 0 }
@@ -145,6 +145,18 @@ export class Balancer {
   /** Number of planned moves that have not begun yet. */
   get waitingCount(): number {
     return this.#waiting.size
+  }
+
+  /** Tells how many partitions still wait for the replicas with which they survive the loss of a disk. */
+  get problem(): string | undefined {
+    const { metadata, isController, growth } = this.#options
+    if (!isController() || this.mode !== 'all') return undefined
+    const offset = metadata.place?.offset
+    if (!this.#unsafe || this.#unsafe.offset !== offset)
+      this.#unsafe = { offset, count: growth().countShort(this.#topics(), SAFE_FACTOR) }
+    const { count } = this.#unsafe
+    if (count === 0) return undefined
+    return `the cluster has grown, and the balancer has yet to add replicas to ${count} of its partitions`
   }
 
   start(): void {
@@ -268,33 +280,17 @@ export class Balancer {
     // A disk fills without any change of the metadata.
     const state = `${metadata.place?.offset} ${isQuiet} ${this.#disks} ${this.#resting.size}`
     if (now < this.#restsUntil || state === this.#settled) return
-    const short = new Map(mode === 'all' ? this.#findShortTopics() : [])
-    const isUrgent = hasBrokersToEmpty || short.size > 0
+    const growth = mode === 'all' ? this.#options.growth() : undefined
+    const isUrgent = hasBrokersToEmpty || Boolean(growth?.countShort(this.#topics()))
     const isDue = isUrgent ? now - this.#quietSince >= Math.min(IDLE_MS, delayMs) : isQuiet && mode === 'all'
     if (!isDue) return
     this.#settled = state
     const isResting = (topic: string, index: number) =>
       this.#resting.size > 0 && this.#resting.has(`${topic}-${index}`)
-    const places = placedPartitionsOf(this.#topics(), isQuiet && mode === 'all', short, isResting)
+    const places = placedPartitionsOf(this.#topics(), isQuiet && mode === 'all', growth, isResting)
     const steps = plan(places, { ...goal, onlyRepairs: goal.onlyRepairs || !isQuiet })
     this.#planning = { steps, begunAt: now }
     this.counters.plans++
-  }
-
-  /** Returns those of `leastFactors` that have too few replicas. */
-  #findShortTopics(): [topic: string, factor: number][] {
-    const { metadata, leastFactors } = this.#options
-    const factors = leastFactors()
-    const short: [string, number][] = []
-    for (const { name, partitions } of factors.size > 0 ? metadata.topics : []) {
-      const factor = factors.get(reservedNameOf(name, factors))
-      if (
-        factor &&
-        partitions.some(one => one.placedBy !== PlacedBy.PERSON && targetNodesOf(one).length < factor)
-      )
-        short.push([name, factor])
-    }
-    return short
   }
 
   *#topics(): Generator<TopicImage> {
@@ -312,7 +308,7 @@ export class Balancer {
     this.#waiting = new Set(step.value)
     if (step.value.length > 0) this.#settled = undefined
     // A plan may be dropped before its moves have begun.
-    const isGrowing = step.value.length > 0 && this.#findShortTopics().length > 0
+    const isGrowing = step.value.length > 0 && this.#options.growth().countShort(this.#topics()) > 0
     const restMs = drainedOf(metadata).length > 0 || isGrowing ? IDLE_MS : settings().delayMs
     this.#restsUntil = now + Math.max(restMs, REST_FACTOR * (now - begunAt))
     return PLANNING_MS
@@ -323,6 +319,7 @@ export class Balancer {
     const { metadata, placement } = this.#options
     const { directoryOn } = placement()
     const kept = new Set(goal.brokers.map(({ id }) => id))
+    const growth = this.#options.growth()
     const changes: MetadataChange[] = []
     let examined = 0
     for (const move of this.#waiting) {
@@ -332,7 +329,7 @@ export class Balancer {
       if (involved.some(id => (traffic.get(id) ?? 0) >= MOVES_PER_BROKER)) continue
       this.#waiting.delete(move)
       const topic = metadata.findTopic(move.topic)
-      if (!topic || !this.#mayBegin(move, topic, kept) || !this.#hasSpace(move, seen)) continue
+      if (!topic || !this.#mayBegin(move, topic, kept, growth) || !this.#hasSpace(move, seen)) continue
       if (!this.#keepsStore(move, seen)) continue
       const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
       count(traffic, value)
@@ -343,14 +340,20 @@ export class Balancer {
   }
 
   /** Returns whether a move is still right. `kept` has the brokers that may keep their replicas. */
-  #mayBegin({ partition, from, to }: PartitionMove, topic: TopicImage, kept: ReadonlySet<number>): boolean {
+  #mayBegin(
+    { partition, from, to }: PartitionMove,
+    topic: TopicImage,
+    kept: ReadonlySet<number>,
+    growth: Growth,
+  ): boolean {
     const { metadata, inSyncOf } = this.#options
     const image = topic.partitions[partition]
     if (!image || targetNodesOf(image).join() !== from.join()) return false
     const drained = drainedOf(metadata).filter(id => from.includes(id)).length
-    const least = replicasToKeep(from.length, this.#options.mayGrowWithVoters(topic.name))
+    const least = replicasToKeep(from.length, growth.isInternal(topic.name))
     if (to.length < Math.max(from.length - drained, least)) return false
-    if (image.placedBy === PlacedBy.PERSON && drained === 0) return false
+    const needsMore = from.length < growth.leastFactorsIn(topic.name)(image)
+    if (image.placedBy === PlacedBy.PERSON && drained === 0 && !needsMore) return false
     const inSync = inSyncOf(topic, partition)
     // A repair is needed most when replicas are missing. Other moves wait until the partition is well.
     if (from.some(id => !kept.has(id))) return inSync.length > 0

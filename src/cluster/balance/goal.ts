@@ -12,8 +12,10 @@
  * They probably share a cause that somebody can mend, and their replicas could fill the remaining disks.
  */
 import type { PlaceableBroker } from '../controller/placement.ts'
-import { isReassigning, type TopicImage, targetNodesOf } from '../metadata/metadata-image.ts'
+import { type TopicImage, targetNodesOf } from '../metadata/metadata-image.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
+import { targetCountOf } from '../metadata/partition-image.ts'
+import type { Growth } from './growth.ts'
 import { type BalanceGoal, isCritical } from './plan.ts'
 import type { PlacedPartition } from './replica-layout.ts'
 
@@ -63,23 +65,23 @@ export function goalFor(
 /**
  * Lists partitions where they will be when their present moves have ended. With `repairsFactor`, one that has
  * fewer replicas than most of its topic shall get as many. A forced recovery leaves such partitions.
- * `leastFactors` has the topics that shall grow to some number of replicas.
  */
 export function* placedPartitionsOf(
   topics: Iterable<TopicImage>,
   repairsFactor: boolean,
-  leastFactors: ReadonlyMap<string, number>,
+  growth: Growth | undefined,
   isResting: (topic: string, partition: number) => boolean,
 ): Generator<PlacedPartition> {
   for (const { name: topic, partitions } of topics) {
     const usual = repairsFactor ? usualFactorOf(partitions) : 0
+    const leastOf = growth?.leastFactorsIn(topic)
     for (const [partition, image] of partitions.entries()) {
       const replicas = targetNodesOf(image)
       const isByPerson = image.placedBy === PlacedBy.PERSON
-      const isPinned = isByPerson || isResting(topic, partition)
-      const least = isPinned ? 0 : (leastFactors.get(topic) ?? 0)
+      const rests = isResting(topic, partition)
+      const least = rests ? 0 : (leastOf?.(image) ?? 0)
       const factor = Math.max(isByPerson ? 0 : usual, least, replicas.length)
-      yield { topic, partition, replicas, factor, isPinned }
+      yield { topic, partition, replicas, factor, isPinned: isByPerson || rests }
     }
   }
 }
@@ -95,7 +97,7 @@ export function replicasToKeep(replicas: number, mayGrowWithVoters: boolean): nu
 /**
  * Returns the brokers on which a move should end instead, if a new replica is not worth waiting for: its
  * broker has been away for a long time, or is running out of space. An old replica then stays in its place.
- * Nor is a fourth or fifth replica worth a full disk.
+ * Nor is an additional replica worth a full disk, which would refuse the producers of other partitions.
  */
 export function fallbackReplicasOf(
   { voters, learners, wanted, previous }: PartitionImage,
@@ -105,7 +107,7 @@ export function fallbackReplicasOf(
   const old = seen.get(voters.find(({ nodeId }) => !wanted.includes(nodeId))?.nodeId ?? -1)
   if (!old) {
     const filling = learners.find(({ nodeId }) => isCritical(seen.get(nodeId) ?? {}))
-    const isExtra = filling && previous.length >= 3 && wanted.length > previous.length
+    const isExtra = filling && wanted.length > previous.length
     return isExtra && !previous.includes(filling.nodeId)
       ? wanted.filter(id => id !== filling.nodeId)
       : undefined
@@ -122,7 +124,7 @@ export function fallbackReplicasOf(
 function usualFactorOf(partitions: readonly PartitionImage[]): number {
   const counts: number[] = []
   for (const image of partitions) {
-    const { length } = isReassigning(image) ? image.wanted : image.voters
+    const length = targetCountOf(image)
     if (image.placedBy !== PlacedBy.PERSON) counts[length] = (counts[length] ?? 0) + 1
   }
   return counts.reduce((usual, count, factor) => (count >= (counts[usual] ?? 0) ? factor : usual), 0)

@@ -19,7 +19,13 @@ import {
   type TopicImage,
   targetNodesOf,
 } from '../metadata/metadata-image.ts'
-import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
+import {
+  FactorBy,
+  type MetadataChange,
+  newPartition,
+  type PartitionImage,
+  type ReplicaImage,
+} from '../metadata/metadata-records.ts'
 import type { ConfigAuthorship } from '../metadata/resource-configs.ts'
 import {
   requireRoomForConfigs,
@@ -67,6 +73,8 @@ export interface ControllerSettings {
   defaultPartitions: number
   /** Returns the factor of a topic that states none. Throws if such a topic cannot be created yet. */
   defaultReplicationFactor: (metadata: MetadataImage) => number
+  /** Returns whether an operator has chosen that factor, so that a topic keeps it as the cluster grows. */
+  isDefaultChosen?: (metadata: MetadataImage) => boolean
   topicsMax: number
   partitionsMax: number
   /** Returns whether a user gets only a share of these two limits. */
@@ -126,7 +134,12 @@ export class Controller {
     const given = [...topic.assignments]
     const assignments =
       given.length > 0 ? this.#checkAssignments(topic, given, place) : this.#assign(topic, place)
-    const placedBy = placerOf(given.length > 0)
+    const isStated =
+      given.length > 0 || topic.replicationFactor !== -1 || this.#settings.isDefaultChosen?.(this.#metadata)
+    const choosers = {
+      placedBy: placerOf(given.length > 0),
+      factorBy: isStated ? FactorBy.CREATOR : FactorBy.CLUSTER,
+    }
     const isExempt = this.#isExempt(name, assignments.length)
     if (!isExempt) requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
     requireSmallTopic(assignments.length, this.#settings.partitionsMax)
@@ -138,7 +151,7 @@ export class Controller {
     const topicId = newUuid(this.#random)
     const changes: MetadataChange[] = [
       { type: 'topic', topicId, value: { name, ...(owner !== undefined && { owner }) } },
-      ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, placedBy)),
+      ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, choosers)),
     ]
     if (configs.size > 0) {
       const resource = { resourceType: ConfigResourceCode.TOPIC, resourceName: name }
@@ -200,8 +213,8 @@ export class Controller {
       const owner = this.#metadata.topicOwners.ownerOf(topic.topicId)
       requireShareOfReplicas(owner, nodes, this.#settings.partitionsMax, this.#metadata)
     }
-    const placedBy = placerOf(assignments !== null)
-    return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place, placedBy))
+    const choosers = { placedBy: placerOf(assignments !== null), factorBy: topic.partitions[0]!.factorBy }
+    return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place, choosers))
   }
 
   /**
@@ -389,7 +402,7 @@ function addPartition(
   index: number,
   nodes: readonly number[],
   place: Placement,
-  placedBy: number,
+  { placedBy, factorBy }: Pick<PartitionImage, 'placedBy' | 'factorBy'>,
 ): MetadataChange {
   // They return with empty folders, so their replicas would count as lost, and never elect a leader.
   const leftOut = nodes.filter(nodeId => place.isLeftOut?.(nodeId))
@@ -399,5 +412,5 @@ function addPartition(
       `Unable to replicate the partition ${nodes.length} time(s): the cluster was recovered without broker ${leftOut.join(', ')}. Start the missing brokers first, or request fewer replicas.`,
     )
   const replicas = nodes.map(nodeId => ({ nodeId, directoryId: place.directoryOn(nodeId) }))
-  return { type: 'partition', topicId, index, value: newPartition(replicas, placedBy) }
+  return { type: 'partition', topicId, index, value: newPartition(replicas, placedBy, factorBy) }
 }

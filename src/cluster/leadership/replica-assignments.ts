@@ -10,13 +10,18 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { Balancer } from '../balance/balancer.ts'
 import type { BalanceSettings } from '../balance/goal.ts'
+import { Growth, type WantedFactors } from '../balance/growth.ts'
 import type { NewTopicSpec, Placement } from '../controller/controller.ts'
-import { reservedNameOf } from '../controller/placement.ts'
 import { MemberChanges } from '../membership/member-changes.ts'
 import { MetadataVoters, type MetadataVotersOptions } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { VoterChanges } from '../membership/voter-changes.ts'
-import { DRAINED_BROKERS, listOnlyIn, type TopicImage } from '../metadata/metadata-image.ts'
+import {
+  DRAINED_BROKERS,
+  listOnlyIn,
+  type MetadataImage,
+  type TopicImage,
+} from '../metadata/metadata-image.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
@@ -37,9 +42,7 @@ export interface ReplicaAssignmentsOptions
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
   firstLeaders: FirstLeaders
-  /** The names of the topics that get five replicas when five nodes vote. */
-  growingTopics: readonly string[]
-  mayGrowWithVoters: (topic: string) => boolean
+  wantedFactors: (metadata: MetadataImage, hasFiveVoters: boolean) => WantedFactors
   balance: () => BalanceSettings
   logger: Logger
   /** Returns the brokers that can get replicas. */
@@ -100,7 +103,7 @@ export class ReplicaAssignments {
       new Balancer({
         ...options,
         isEverywhere,
-        leastFactors: () => this.leastFactors,
+        growth: () => this.growth,
         settings: options.balance,
         isController: () => quorum.controllerId === options.nodeId,
         isUp: nodeId => quorum.gossip.isUp(nodeId),
@@ -133,15 +136,11 @@ export class ReplicaAssignments {
     return Math.max(1, areBrokers ? voters.length : Math.min(3, metadata.brokers.size))
   }
 
-  /**
-   * The numbers of replicas that some topics need at least. Five voters that survive two failures are of
-   * little use if groups, transactions and services do not.
-   */
-  get leastFactors(): ReadonlyMap<string, number> {
-    const { growingTopics, placement } = this.#options
-    const isLarge =
-      this.wantedVoters.length >= 5 && placement().brokers.filter(one => !one.isDrained).length >= 5
-    return new Map(isLarge ? growingTopics.map(name => [name, 5]) : [])
+  /** The numbers of replicas that partitions need now. */
+  get growth(): Growth {
+    const { metadata, wantedFactors, placement } = this.#options
+    const brokers = placement().brokers.filter(one => !one.isDrained).length
+    return new Growth(wantedFactors(metadata, this.wantedVoters.length >= 5 && brokers >= 5), brokers)
   }
 
   /**
@@ -193,11 +192,10 @@ export class ReplicaAssignments {
       this.balancer?.postpone()
       const place = { ...this.#options.placement(), ...rules }
       const changes: MetadataChange[] = []
-      const { leastFactors } = this
+      const { growth } = this
       const result = moves.map(move => {
         try {
-          const leastFactor = leastFactors.get(reservedNameOf(move.topic, leastFactors))
-          changes.push(...this.#controller.reassign(move, place, leastFactor))
+          changes.push(...this.#controller.reassign(move, place, growth))
           return undefined
         } catch (error) {
           return error

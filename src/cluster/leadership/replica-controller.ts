@@ -5,6 +5,7 @@
  * the client.
  */
 import { KafkaError } from '../../protocol/errors.ts'
+import type { Growth } from '../balance/growth.ts'
 import type { Placement } from '../controller/controller.ts'
 import { placerOf, requireKnownNodes } from '../controller/placement.ts'
 import { abandonLost, nextReassignmentStep, reassign, replaceLostIfAny } from '../controller/reassignment.ts'
@@ -19,7 +20,8 @@ import {
   type TopicImage,
   targetNodesOf,
 } from '../metadata/metadata-image.ts'
-import { type MetadataChange, PlacedBy, type ReplicaImage } from '../metadata/metadata-records.ts'
+import { FactorBy, type MetadataChange, PlacedBy, type ReplicaImage } from '../metadata/metadata-records.ts'
+import { followsCluster } from '../metadata/partition-image.ts'
 import { FORCED_STEP } from '../raft/voters.ts'
 import type { ReadyPartition } from './reassignments.ts'
 
@@ -28,6 +30,8 @@ export interface ReassignmentRequest {
   readonly topic: string
   readonly partitionIndex: number
   readonly nodes: readonly number[] | null
+  /** Whether a person has asked for this number of replicas, although a planner has chosen the brokers. */
+  readonly isFactorChosen?: boolean
 }
 
 /** The rules of a request to move partitions. */
@@ -59,12 +63,12 @@ export class ReplicaController {
 
   /**
    * Returns the change that begins to move a partition. If `nodes` is null, the partition returns to the
-   * brokers that had it before. `leastFactor` is the number of replicas to which the balancer lets it grow.
+   * brokers that had it before.
    */
   reassign(
-    { topic: name, partitionIndex, nodes }: ReassignmentRequest,
+    { topic: name, partitionIndex, nodes, isFactorChosen = false }: ReassignmentRequest,
     { allowsOtherFactor, isByPerson, ...place }: Placement & ReassignmentRules,
-    leastFactor = 0,
+    growth: Growth,
   ): MetadataChange[] {
     const topic = this.#metadata.findTopic(name)
     if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find a topic named ${name}.`)
@@ -98,12 +102,19 @@ export class ReplicaController {
         'INVALID_REPLICA_ASSIGNMENT',
         `Broker ${nodes.join(', ')} could not read the tiered history of ${name}. Configure the same object store on all brokers first; see loggerhead cluster health.`,
       )
+    const follows = followsCluster(image, growth.isInternal(name))
+    const stillFollows = follows && !isFactorChosen && !(isByPerson && wanted.length !== goal.length)
+    if (stillFollows && wanted.length < Math.min(goal.length, growth.factorOf(name)))
+      throw new KafkaError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `The partition has grown with the cluster to ${goal.length} replicas. Run the command again, or ask for fewer with --replicas.`,
+      )
     const isPresent = wanted.join() === goal.join()
-    // Somebody has asked for fewer replicas, and the balancer must not add them again.
-    const isLowered =
-      wanted.length < leastFactor && (wanted.length < goal.length || image.placedBy === PlacedBy.PERSON)
-    const placed = { ...image, placedBy: placerOf(isByPerson || isLowered) }
-    if (isPresent && placed.placedBy === image.placedBy) return []
+    // A request that only confirms the number does not undo a manual placement.
+    const staysPinned = isPresent && isFactorChosen && image.placedBy === PlacedBy.PERSON
+    const placedBy = placerOf(isByPerson || staysPinned)
+    if (isPresent && placedBy === image.placedBy && stillFollows === follows) return []
+    const placed = { ...image, placedBy, factorBy: stillFollows ? FactorBy.CLUSTER : FactorBy.PERSON }
     const moved = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))
     const address = { topicId: topic.topicId, index: partitionIndex }
     return [{ type: 'partition', ...address, value: replaceLostIfAny(this.#metadata, address, moved) }]

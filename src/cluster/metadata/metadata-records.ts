@@ -55,6 +55,8 @@ export interface PartitionImage {
   readonly observers: readonly ReplicaImage[]
   /** One of `PlacedBy`. */
   readonly placedBy: number
+  /** One of `FactorBy`. */
+  readonly factorBy: number
 }
 
 /** The ways in which a partition has got its brokers. */
@@ -64,6 +66,16 @@ export const PlacedBy = {
   PERSON: 1,
   /** The balancer is moving the partition. When the move ends, this becomes `CLUSTER`. */
   BALANCER: 2,
+} as const
+
+/** The ways in which a partition has got its number of replicas; see `followsCluster`. */
+export const FactorBy = {
+  /** The creator of the topic or a setting has stated it, or the partition is from an earlier build. */
+  CREATOR: 0,
+  /** Nobody has stated it. */
+  CLUSTER: 1,
+  /** A person has asked for it after the creation. */
+  PERSON: 2,
 } as const
 
 /** Shared by all partitions, because there can be very many of them. */
@@ -81,9 +93,10 @@ const STABLE = {
 export function newPartition(
   replicas: readonly { readonly nodeId: number; readonly directoryId: string }[],
   placedBy: number = PlacedBy.CLUSTER,
+  factorBy: number = FactorBy.CREATOR,
 ): PartitionImage {
   const voters = replicas.map(replica => ({ ...replica, joinedVersion: 0 }))
-  return { incarnation: 0, votersVersion: 0, voters, ...STABLE, placedBy }
+  return { incarnation: 0, votersVersion: 0, voters, ...STABLE, placedBy, factorBy }
 }
 
 /** A broker of the cluster, as it has registered itself. */

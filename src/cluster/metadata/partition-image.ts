@@ -5,7 +5,7 @@
  * share one object, and nobody may change one.
  */
 import { Interner } from '../../base/collections/interner.ts'
-import type { PartitionImage, ReplicaImage } from './metadata-records.ts'
+import { FactorBy, type PartitionImage, PlacedBy, type ReplicaImage } from './metadata-records.ts'
 
 /** Returns whether the replicas of a partition are being replaced; see `reassignment`. */
 export function isReassigning({ wanted }: PartitionImage): boolean {
@@ -25,6 +25,20 @@ export function nodesOf(image: PartitionImage): number[] {
 /** Returns the ids of the brokers that have the partition when no move is in progress any more. */
 export function targetNodesOf(image: PartitionImage): readonly number[] {
   return isReassigning(image) ? image.wanted : nodesOf(image)
+}
+
+/** Returns the length of `targetNodesOf`. */
+export function targetCountOf(image: PartitionImage): number {
+  return (isReassigning(image) ? image.wanted : image.voters).length
+}
+
+/**
+ * Returns whether a partition gets more replicas as the cluster grows. The creator of an internal log is a
+ * broker, whose number was only the right one at the time.
+ */
+export function followsCluster({ factorBy, placedBy }: PartitionImage, isInternal: boolean): boolean {
+  if (factorBy === FactorBy.CREATOR) return isInternal && placedBy !== PlacedBy.PERSON
+  return factorBy === FactorBy.CLUSTER
 }
 
 /** Returns all copies of a partition, also those of brokers that do not vote. */

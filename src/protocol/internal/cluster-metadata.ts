@@ -98,6 +98,11 @@ export const MetadataRecordType = {
       observers: arrayOf(replica).since(2).default([]),
       /** The chooser of the brokers: 0 for the cluster, 1 for a person, 2 while the balancer moves it. */
       placedBy: int8.default(0).tagged(0),
+      /**
+       * The chooser of the number of replicas: 0 for the topic's creator, 1 for the cluster, 2 for a person.
+       * An earlier build drops this when it changes a partition, so a choice made there is not undone.
+       */
+      factorBy: int8.default(0).tagged(1),
     },
   }),
 

@@ -3,7 +3,7 @@
  * replicas are null, cancels a move that is in progress. From v1 on, the client can forbid a change of the
  * replication factor.
  */
-import { api, arrayOf, bool, int16, int32, string } from '../schema.ts'
+import { api, arrayOf, bool, int16, int32, OWN_TAGS, string } from '../schema.ts'
 
 export const AlterPartitionReassignments = api(45, 'AlterPartitionReassignments', {
   versions: [0, 1],
@@ -16,6 +16,8 @@ export const AlterPartitionReassignments = api(45, 'AlterPartitionReassignments'
       partitions: arrayOf({
         partitionIndex: int32,
         replicas: arrayOf(int32).nullable().default(null),
+        /** Only Loggerhead has this field: whether the user has asked for this number of replicas. */
+        isConfirmed: bool.tagged(OWN_TAGS),
       }),
     }),
   },

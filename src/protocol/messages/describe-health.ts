@@ -1,6 +1,9 @@
 /** DescribeHealth: returns what is wrong with a broker, and with the controllers for which it reports. */
 import { api, arrayOf, bool, int16, int32, OWN_API_KEYS, string } from '../schema.ts'
 
+/** The name of the controller's warning that partitions wait for more replicas. */
+export const REPLICATION_CHECK = 'replication'
+
 /** What is wrong with a node: its health checks with a reason, its full log directories, and its twins. */
 export interface NodeProblems {
   readonly nodeId: number

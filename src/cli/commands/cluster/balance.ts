@@ -17,7 +17,7 @@ import type { LayoutBroker, PlacedPartition } from '../../../cluster/balance/rep
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker, mayGrowWithVoters } from '../../../services/catalogue.ts'
 import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
-import { executeMoves, type MovesResult } from '../../balance/execute-moves.ts'
+import { executeMoves, type MovesResult, type RequestedMove } from '../../balance/execute-moves.ts'
 import { planSummaryLines, summaryOf } from '../../balance/summary.ts'
 import { probeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
@@ -48,7 +48,7 @@ continue.
 
 Examples:
   loggerhead cluster balance --dry           show what would move
-  loggerhead cluster balance --replicas 3    after expanding a single broker into a cluster
+  loggerhead cluster balance --replicas 3    give every topic three replicas
   loggerhead cluster balance                 after adding a broker
   loggerhead cluster balance --replicas 3 --topic orders     change the replication factor of one topic`
 
@@ -87,24 +87,30 @@ export async function balance(run: ClusterRun<BalanceOptions>): Promise<void> {
   requireEnough(partitions, brokers, factor)
   const isWhole = options.topic.length === 0
   // The usual `--replicas 3` must not undo what five voters were added for.
+  const sparesFive = (topic: string) => isWhole && factor === 3 && mayGrowWithVoters(topic)
   const keepsFive = ({ topic, replicas }: PlacedPartition) =>
-    isWhole && factor === 3 && replicas.length === 5 && mayGrowWithVoters(topic) && brokers.length >= 5
+    sparesFive(topic) && replicas.length === 5 && brokers.length >= 5
+  const isChosen = (topic: string) => factor !== undefined && !sparesFive(topic)
   const wanted = partitions.map(one => ({ ...one, factor: keepsFive(one) ? undefined : factor }))
   const moves = planAtOnce(wanted, { brokers })
-  const isDone = await followPlan(run, { partitions, moves, drained: isWhole ? without : [] })
-  if (isDone && !isWhole)
-    await handBack(client, await readPlacements(client, await requireTopics(client, options.topic)))
+  if (!(await followPlan(run, { partitions, moves, drained: isWhole ? without : [], isChosen }))) return
+  const moved = new Set(moves.map(topicPartitionKey))
+  const unmoved = partitions.filter(one => !moved.has(topicPartitionKey(one)))
+  // A partition that has the number already must keep it too when the cluster grows.
+  if (factor !== undefined)
+    await restate(
+      client,
+      unmoved.filter(({ topic }) => isChosen(topic)),
+      true,
+    )
+  // The cluster's balancer may then move these partitions, even if a person has placed them.
+  if (!isWhole) await restate(client, unmoved, false)
 }
 
-/** Tells the cluster that its balancer may move these partitions, even if a person has placed them. */
-async function handBack(client: KafkaClient, partitions: readonly PlacedPartition[]): Promise<void> {
-  const unchanged = partitions.map(({ topic, partition, replicas }) => ({
-    topic,
-    partition,
-    from: replicas,
-    to: replicas,
-  }))
-  await executeMoves(client, unchanged, { isStopped: false, progress() {} })
+/** Reassigns partitions to the brokers that have them. */
+async function restate(client: KafkaClient, partitions: readonly PlacedPartition[], isFactorChosen: boolean) {
+  const moves = partitions.map(one => ({ ...one, from: one.replicas, to: one.replicas, isFactorChosen }))
+  await executeMoves(client, moves, { isStopped: false, progress() {} })
 }
 
 interface Plan {
@@ -113,6 +119,8 @@ interface Plan {
   readonly moves: readonly PartitionMove[]
   /** The brokers that shall have no partitions from now on. */
   readonly drained: readonly number[]
+  /** Returns whether the user has asked for the number of replicas that a topic gets. */
+  readonly isChosen?: (topic: string) => boolean
 }
 
 /**
@@ -121,7 +129,7 @@ interface Plan {
  */
 export async function followPlan(
   run: ClusterRun<BalancePlanOptions>,
-  { partitions, moves: planned, drained }: Plan,
+  { partitions, moves: planned, drained, isChosen = () => false }: Plan,
 ): Promise<boolean> {
   const { client, options } = run
   const moves = sortPartitions(planned)
@@ -139,7 +147,10 @@ export async function followPlan(
   if (moves.length > 0 && !(await isConfirmed(run, planSummaryLines(plan), 'Move them?'))) return false
   // Otherwise, the cluster's balancer would fill these brokers again.
   await changeDrained(client, 'append', drained)
-  const { left, blocked, failures } = await move(run, moves)
+  const { left, blocked, failures } = await move(
+    run,
+    moves.map(one => ({ ...one, isFactorChosen: isChosen(one.topic) })),
+  )
   // The preferred leaders would take over by themselves, but half a minute later.
   if (left === blocked.length) await electLeaders(client, ElectionType.PREFERRED, null)
   if (left > 0 || failures.length > 0) return false
@@ -234,7 +245,7 @@ function requireEnough(
  */
 export async function move(
   { client, terminal }: ClusterRun,
-  moves: readonly PartitionMove[],
+  moves: readonly RequestedMove[],
 ): Promise<MovesResult> {
   const progress = new ProgressLine(terminal, client.clock)
   const watcher = {

@@ -23,6 +23,7 @@ import {
   type CreatedTopic,
   createTopics,
   inheritedFactorOf,
+  probeDefaults,
   waitForMetadata,
 } from '../../../client/topics.ts'
 import {
@@ -243,11 +244,13 @@ async function newTopicOf(
   defaults: CreatedTopic['configs'],
 ) {
   const replicationFactor = await inheritedFactorOf(client, name, targetNodesOf(topic.partitions[0]!).length)
+  const replicas =
+    replicationFactor === -1 ? (await probeDefaults(client, name)).replicationFactor : replicationFactor
   const stored = [...primary.metadata.configsOf(ConfigResourceCode.TOPIC, topic.name)].filter(
     ([key, value]) =>
       !NOT_COPIED.test(key) &&
       !isImplicitConfig(key, value) &&
-      !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
+      !(key === 'min.insync.replicas' && Number(value) > replicas),
   )
   const oldDefaults = primary.metadata.configsOf(ConfigResourceCode.BROKER, '')
   const inherited = RETAINING.flatMap(key => {
@@ -258,13 +261,14 @@ async function newTopicOf(
     name,
     partitions: topic.partitions.length,
     replicationFactor,
+    replicas,
     configs: new Map([...inherited, ...stored, ...givenConfigs(options)]),
   }
 }
 
-function describeNew({ name, replicationFactor, configs }: AdminNewTopic): string {
+function describeNew({ name, replicas, configs }: AdminNewTopic & { replicas: number }): string {
   const settings = Array.from(configs, ([key, value]) => `, ${key}=${value}`).join('')
-  return `${name}, a new topic with replication factor ${replicationFactor}${settings}`
+  return `${name}, a new topic with replication factor ${replicas}${settings}`
 }
 
 async function create({ client, terminal, options }: Run, wanted: AdminNewTopic) {

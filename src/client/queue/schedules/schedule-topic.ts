@@ -66,7 +66,7 @@ async function createScheduleTopic(client: KafkaClient, queue: string): Promise<
     await client.retry(async () => {
       await client.refresh([]) // the controller may have changed
       const configs = new Map([...(await readInherited(client, queue)), ...Object.entries(SETTINGS)])
-      const replicationFactor = Math.max(ofQueue, await inheritedFactorOf(client, name, ofQueue))
+      const replicationFactor = await inheritedFactorOf(client, name, ofQueue, ofQueue)
       const topic = { name, partitions: SCHEDULE_PARTITIONS.length, replicationFactor, configs }
       const { error } = (await createTopics(client, [topic]))[0]!
       if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
