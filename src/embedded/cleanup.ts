@@ -12,7 +12,7 @@ import { readRecords } from '../protocol/record.ts'
 import { batchBytesOf, batchPositions, isControl, lastOffsetOf } from '../protocol/record-batch.ts'
 import { CleaningStoppedError } from '../storage/log/compaction/segment-rewriter.ts'
 import { type Expirable, RetentionScan } from '../storage/log/retention.ts'
-import { findHeldStart } from '../storage/log/retention-hold.ts'
+import { findHeldStart, isHeld, type RetentionLimits } from '../storage/log/retention-hold.ts'
 import type { LedPartition, LiveNodes, LiveReplica } from './live-nodes.ts'
 import { awaitMarkers } from './visible-records.ts'
 
@@ -40,9 +40,9 @@ export function applyRetention(nodes: LiveNodes, name: string): Promise<void> {
     if (!partition.log.settings.isDeleted) throw wrongPolicy(name, 'delete', 'compact')
     context.time.read()
     const findStart = () =>
-      findHeldStart(partition.log, context.time.ageOf, ages => findFirstKept(partition, ages))
+      findHeldStart(partition.log, limits => findFirstKept(partition, context.time.ageOf, limits))
     // The first scan tells which records are old, and the second one sees which of them nobody needs.
-    if (partition.log.settings.waitsForSubscribers) await findStart()
+    if (isHeld(partition.log.settings)) await findStart()
     await context.jobExpiry.runOn(partition)
     const startOffset = await findStart()
     if (startOffset > partition.logStartOffset) await partition.deleteRecordsBefore(startOffset)
@@ -105,13 +105,12 @@ async function closeActiveSegments(nodes: LiveNodes, leader: Partition, replicas
 }
 
 /** Returns the offset of the first record that retention keeps, or else the high watermark. */
-async function findFirstKept(partition: Partition, ageOf: AgeOf): Promise<number> {
+async function findFirstKept(partition: Partition, ageOf: AgeOf, limits: RetentionLimits): Promise<number> {
   const { logStartOffset, highWatermark } = partition
-  const { settings } = partition.log
   let bytes = 0
-  if (settings.retentionBytes >= 0)
+  if (limits.retentionBytes >= 0)
     for await (const parts of partsOf(partition, highWatermark)) for (const part of parts) bytes += part.bytes
-  const scan = new RetentionScan(settings, logStartOffset, bytes, ageOf)
+  const scan = new RetentionScan(limits, logStartOffset, bytes, ageOf)
   for await (const parts of partsOf(partition, highWatermark)) if (!parts.every(scan.expires)) break
   return scan.startOffset
 }

@@ -1,28 +1,23 @@
 /**
- * Lets old records expire once the share groups and the subscriptions of their topic have finished them:
+ * Lifts the `RetentionHold` of each partition that this broker leads, as far as the share groups and the
+ * subscriptions of its topic have finished its old records. Retention then deletes them.
  *
- *     loggerhead.finished.retention.ms   the leader moves its start as DeleteRecords does, so followers and
- *                                        the bucket need no rule of their own
- *     loggerhead.retention.wait          Kafka's retention deletes, as far as the `RetentionHold` is lifted
- *
- * Invariant: neither passes the position of a reader. Nothing expires if a share group has not begun the
+ * Invariant: it never passes the position of a reader. Nothing expires if a share group has not begun the
  * partition, or if any coordinator does not answer. The jobs of a queue also wait for its first share group.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import type { RetentionClock } from '../../base/retention-clock.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
-import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
-import { holdOf } from '../../storage/log/retention-hold.ts'
+import { holdOf, isHeld } from '../../storage/log/retention-hold.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
 import type { ShareStateClient } from './share-state-client.ts'
 import { findTopicReaders, serveTopicReaders, type TopicReader } from './topic-readers.ts'
 
 export interface JobExpiryParts extends Pick<BrokerCore, 'config' | 'clock' | 'cluster'> {
   readonly tasks: BackgroundTasks
-  readonly time: RetentionClock
   readonly groups: GroupCoordinator
   readonly states: ShareStateClient
 }
@@ -48,7 +43,7 @@ export class JobExpiry {
 
   /** Lets the finished records of a partition that this broker leads expire. Rejects if it cannot tell. */
   async runOn(partition: Partition): Promise<void> {
-    const oldEnd = await this.#findOldEnd(partition)
+    const oldEnd = heldEndOf(partition)
     if (oldEnd === undefined) this.#laggards.delete(partition)
     else await this.#expire(partition, oldEnd, await this.#readersOf([partition]))
     this.#describe()
@@ -64,8 +59,8 @@ export class JobExpiry {
     if (cluster.controllerId < 0) return
     const oldEnds = new Map<Partition, number>()
     for (const partitions of [...cluster.partitions.byTopic.values()])
-      for (const partition of partitions.filter(waitsForReaders)) {
-        const oldEnd = await this.#findOldEnd(partition).catch(this.#putOff)
+      for (const partition of partitions.filter(({ log }) => isHeld(log.settings))) {
+        const oldEnd = heldEndOf(partition)
         if (oldEnd !== undefined) oldEnds.set(partition, oldEnd)
         await this.#work.pause()
       }
@@ -83,21 +78,6 @@ export class JobExpiry {
     else this.#task.reportFailure(error)
   }
 
-  /** Returns the end of the records that are old enough to expire, or undefined if there are none. */
-  async #findOldEnd(partition: Partition): Promise<number | undefined> {
-    if (!hasExpiringJobs(partition)) return heldEndOf(partition)
-    const { time } = this.#parts
-    const { highWatermark } = partition
-    const retentionMs = partition.log.settings.finishedRetentionMs!
-    const firstAt = (timestamp: number) => partition.offsetAt(timestamp, IsolationLevel.READ_UNCOMMITTED)
-    const first = await firstAt(0)
-    const keptFromMs = Math.max(0, Math.floor(time.read() - retentionMs))
-    // A job that was stamped while the clock was behind is younger than its timestamp says.
-    if (first.offset >= 0 && time.ageOf(first.timestamp) <= retentionMs) return undefined
-    const { offset } = await firstAt(keptFromMs)
-    return offset < 0 ? highWatermark : offset
-  }
-
   async #readersOf(partitions: Iterable<Partition>): Promise<Map<string, TopicReader[]>> {
     const topics = new Map(Array.from(partitions, ({ topicId, topic }) => [topicId, topic]))
     return Map.groupBy(await findTopicReaders(this.#parts.cluster, [...topics]), ({ topicId }) => topicId)
@@ -111,16 +91,14 @@ export class JobExpiry {
       const [name, position] = await this.#positionOf(reader, index)
       ends.set(name, Math.min(Math.max(position, partition.logStartOffset), oldEnd))
     }
-    const isQueue = hasExpiringJobs(partition)
+    const isQueue = log.settings.finishedRetentionMs !== undefined
     // A backlog is the purpose of a queue, so only a reader that is behind another one is worth a warning.
     const furthest = isQueue ? Math.max(partition.logStartOffset, ...ends.values()) : oldEnd
     const gaps = this.#parts.cluster.metadata.gaps.of(topicId, index)
     const laggards = ends.keys().filter(name => offsetsBetween(ends.get(name)!, furthest, gaps) > 0)
     this.#laggards.set(partition, [...laggards])
-    const finishedEnd = Math.min(furthest, ...ends.values())
-    if (isQueue && !own.some(reader => 'groupId' in reader)) return
-    if (!isQueue) holdOf(log).freeEnd = finishedEnd
-    else if (finishedEnd > partition.logStartOffset) await partition.deleteRecordsBefore(finishedEnd)
+    if (!isQueue || own.some(reader => 'groupId' in reader))
+      holdOf(log).freeEnd = Math.min(furthest, ...ends.values())
   }
 
   /** Returns the name of a reader for a warning, and the first offset that it has not finished. */
@@ -146,22 +124,12 @@ export class JobExpiry {
   }
 }
 
-function waitsForReaders(partition: Partition): boolean {
-  return partition.log.settings.waitsForSubscribers || hasExpiringJobs(partition)
-}
-
-/** Returns the end of the records that Kafka's retention would have deleted, or undefined without any. */
+/** Returns the end of the records that retention would have deleted, or undefined without any. */
 function heldEndOf({ log, replica, logStartOffset }: Partition): number | undefined {
-  if (!log.settings.waitsForSubscribers) return undefined
+  if (!isHeld(log.settings)) return undefined
   const hold = holdOf(log)
   if (replica.isServing && hold.oldEnd > logStartOffset) return hold.oldEnd
   // A follower may lose these records, and get others at their offsets.
   Object.assign(hold, { oldEnd: 0, freeEnd: 0 })
   return undefined
-}
-
-function hasExpiringJobs({ log: { settings }, replica, logStartOffset, highWatermark }: Partition): boolean {
-  const isWritable = !settings.tier?.source && !settings.tier?.isRestoring
-  const expires = settings.finishedRetentionMs !== undefined && settings.isDeleted && isWritable
-  return expires && replica.isServing && logStartOffset < highWatermark
 }

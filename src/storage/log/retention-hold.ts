@@ -2,10 +2,13 @@
  * Holds back the retention of a log whose old records wait for their subscribers. Retention notes how far it
  * would delete, and somebody who can ask the subscribers says how far it may.
  *
- * Invariant: only age is held back. `retention.bytes` protects the disk, so it waits for nobody.
+ * Invariant: only one age is held back: that of finished jobs in a queue, and else `retention.ms`.
+ * `retention.bytes` protects the disk, so it waits for nobody.
  */
-import type { AgeOf } from '../../base/retention-clock.ts'
+import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
+
+export type RetentionLimits = Pick<LogSettings, 'retentionMs' | 'retentionBytes'>
 
 export interface RetentionHold {
   /** The end of the records that are old enough to expire. */
@@ -20,15 +23,20 @@ export function holdOf(log: PartitionLog): RetentionHold {
   return holds.getOrInsertComputed(log, () => ({ oldEnd: 0, freeEnd: 0 }))
 }
 
-/** Returns the new start of a log, within its hold. `findStart` applies Kafka's rules with the given ages. */
+export function isHeld({ waitsForSubscribers, finishedRetentionMs }: LogSettings): boolean {
+  return waitsForSubscribers || finishedRetentionMs !== undefined
+}
+
+/** Returns the new start of a log, within its hold. `findStart` applies Kafka's rules with the given limits. */
 export async function findHeldStart(
   log: PartitionLog,
-  ageOf: AgeOf,
-  findStart: (ageOf: AgeOf) => Promise<number>,
+  findStart: (limits: RetentionLimits) => Promise<number>,
 ): Promise<number> {
-  const start = await findStart(ageOf)
-  if (!log.settings.waitsForSubscribers) return start
+  const { settings } = log
+  if (!isHeld(settings)) return findStart(settings)
+  const { retentionMs, retentionBytes, finishedRetentionMs, waitsForSubscribers } = settings
+  const forced = await findStart({ retentionMs: waitsForSubscribers ? -1 : retentionMs, retentionBytes })
   const hold = holdOf(log)
-  hold.oldEnd = start
-  return start <= hold.freeEnd ? start : Math.max(hold.freeEnd, await findStart(() => 0))
+  hold.oldEnd = await findStart({ retentionMs: finishedRetentionMs ?? retentionMs, retentionBytes })
+  return Math.max(forced, Math.min(hold.oldEnd, hold.freeEnd))
 }

@@ -13,9 +13,8 @@
  */
 import type { AgeOf } from '../../base/retention-clock.ts'
 import type { LogSegment } from './log-segment.ts'
-import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
-import { findHeldStart } from './retention-hold.ts'
+import { findHeldStart, isHeld, type RetentionLimits } from './retention-hold.ts'
 import { largestTimestampOf } from './timestamp-search.ts'
 
 export interface SegmentExpiry {
@@ -56,15 +55,12 @@ export async function findExpiredSegments(
   const { settings } = log
   if (!settings.tier) {
     if (!settings.isDeleted) return { startOffset: log.startOffset, needsRoll: false }
-    // The start of a queue moves without this scan. Its last jobs must leave the disk even if no more come.
-    if (settings.finishedRetentionMs !== undefined && log.startOffset === log.endOffset)
-      return { startOffset: log.startOffset, needsRoll: (log.active?.sizeBytes ?? 0) > 0 }
-    const scan = (ages: AgeOf) => findExpiredBelow(Infinity, settings.retentionBytes, log, ages, firstSeen)
-    if (!settings.waitsForSubscribers) return scan(ageOf)
-    return expiryAt(log, await findHeldStart(log, ageOf, async ages => (await scan(ages)).startOffset))
+    const scan = (limits: RetentionLimits) => findExpiredBelow(Infinity, limits, log, ageOf, firstSeen)
+    if (!isHeld(settings)) return scan(settings)
+    return expiryAt(log, await findHeldStart(log, async limits => (await scan(limits)).startOffset))
   }
-  const bytesMax = isUrgent ? 0 : settings.tier.local.retentionBytes
-  const expired = await findExpiredBelow(tier.copiedEnd, bytesMax, log, ageOf, firstSeen)
+  const limits = { ...settings.tier.local, ...(isUrgent && { retentionBytes: 0 }) }
+  const expired = await findExpiredBelow(tier.copiedEnd, limits, log, ageOf, firstSeen)
   return expiryAt(log, Math.max(expired.startOffset, Math.min(tier.startOffset, log.committedEnd)))
 }
 
@@ -74,14 +70,14 @@ function expiryAt(log: PartitionLog, startOffset: number): SegmentExpiry {
 
 async function findExpiredBelow(
   limit: number,
-  bytesMax: number,
+  { retentionMs, retentionBytes }: RetentionLimits,
   log: PartitionLog,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
 ): Promise<SegmentExpiry> {
   const { segments } = log
   let startOffset = log.startOffset
-  let surplus = surplusBytes(log.sizeBytes, bytesMax)
+  let surplus = surplusBytes(log.sizeBytes, retentionBytes)
   for (const [i, segment] of [...segments].entries()) {
     const isActive = i === segments.length - 1
     if (isActive && (segment.sizeBytes === 0 || log.committedEnd < log.endOffset)) break
@@ -91,7 +87,7 @@ async function findExpiredBelow(
     // What was compacted before tiering began may lack the tombstone of a value that the bucket has.
     const isCleaned = log.settings.tier !== undefined && segment.baseOffset < log.cleanedTo
     const goesAtOnce = isEmpty || isSurplus || isCleaned
-    if (!goesAtOnce && (await timeToExpiry(log, segment, ageOf, firstSeen)) >= 0) break
+    if (!goesAtOnce && (await timeToExpiry(log, segment, ageOf, firstSeen, retentionMs)) >= 0) break
     if (segment.isDeleted) return { startOffset: log.startOffset, needsRoll: false } // the log began again
     surplus -= segment.sizeBytes
     const endOffset = segments[i + 1]?.baseOffset ?? log.endOffset
@@ -119,7 +115,7 @@ export class RetentionScan {
 
   /** `bytes` is the size of all parts together. */
   constructor(
-    { retentionMs, retentionBytes }: LogSettings,
+    { retentionMs, retentionBytes }: RetentionLimits,
     startOffset: number,
     bytes: number,
     ageOf: AgeOf,
@@ -153,9 +149,9 @@ export async function timeToExpiry(
   segment: LogSegment,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
+  retentionMs = (log.settings.tier?.local ?? log.settings).retentionMs,
 ): Promise<number> {
   const { settings } = log
-  const { retentionMs } = settings.tier?.local ?? settings
   if (retentionMs < 0 || retentionMs === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
   const timestamp = await retainedFromMs(log, segment)
   // In a tiered log, a timestamp in the future must not keep this segment and all later ones on the disk.

@@ -11,7 +11,7 @@ import type { AgeOf } from '../../base/retention-clock.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { type Expirable, RetentionScan, retainedFromMs } from '../../storage/log/retention.ts'
-import { findHeldStart } from '../../storage/log/retention-hold.ts'
+import { findHeldStart, type RetentionLimits } from '../../storage/log/retention-hold.ts'
 import { bytesFrom } from '../format/upload.ts'
 
 /**
@@ -24,7 +24,7 @@ export function findRetentionStart(
   remote: readonly Expirable[],
   ageOf: AgeOf,
 ): Promise<number> {
-  return findHeldStart(log, ageOf, ages => findFirstKept(log, record, remote, ages))
+  return findHeldStart(log, limits => findFirstKept(log, record, remote, ageOf, limits))
 }
 
 async function findFirstKept(
@@ -32,6 +32,7 @@ async function findFirstKept(
   record: TierRecord,
   remote: readonly Expirable[],
   ageOf: AgeOf,
+  limits: RetentionLimits,
 ): Promise<number> {
   const { isDeleted, retentionBytes } = log.settings
   const { startOffset } = record
@@ -40,7 +41,7 @@ async function findFirstKept(
   const isBounded = retentionBytes >= 0 && Number.isFinite(retentionBytes)
   const { endOffset } = log
   const localBytes = isBounded ? await bytesFrom(log, localFrom) : 0
-  const scan = new RetentionScan(log.settings, startOffset, record.bytes + localBytes, ageOf)
+  const scan = new RetentionScan(limits, startOffset, record.bytes + localBytes, ageOf)
   if (!remote.every(scan.expires)) return scan.startOffset
   for await (const part of localParts(log, localFrom, localBytes, endOffset)) if (!scan.expires(part)) break
   return scan.startOffset
