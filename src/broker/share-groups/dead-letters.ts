@@ -18,6 +18,7 @@ import {
 import { ConfigResourceCode, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { InFlightRange, InFlightState } from '../../coordinator/delivery/in-flight-ranges.ts'
+import { deadLetterHeadersOf, withoutDeadLetterHeaders } from '../../protocol/dead-letter-headers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { DEAD_LETTER_CONSENT } from '../../protocol/queue-topics.ts'
@@ -84,7 +85,6 @@ interface TopicRules {
   readonly needsKeys: boolean
 }
 
-const HEADER_PREFIX = '__dlq.errors.'
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const READ_BYTES = 16 << 10
@@ -331,9 +331,7 @@ function originalOf(batch: OpenBatch): Original {
   const { cursor } = batch
   const { offset, key, value, encodedHeaders } = currentInput(batch)
   if (cursor.headerCount > DECODED_HEADERS_MAX) return { offset, key, value, encodedHeaders }
-  // A record that was a dead letter itself has the headers of that one.
-  const headers = cursor.headers.filter(one => !`${one.key}`.startsWith(HEADER_PREFIX))
-  return { offset, key, value, headers }
+  return { offset, key, value, headers: withoutDeadLetterHeaders(cursor.headers) }
 }
 
 function letterOf(
@@ -342,20 +340,15 @@ function letterOf(
   original: Original,
 ): Letter {
   const { offset, headers = [], ...rest } = original
-  const facts = {
+  const own = deadLetterHeadersOf({
     topic: partition.topic,
+    topicId: partition.topicId,
     partition: partition.index,
     offset,
     group: groupId,
-    'delivery.count': status.count,
+    deliveryCount: status.count,
     message: status.label,
-    // Kafka lacks this one. Without it, the offset could be that of a later topic with the same name.
-    'topic.id': partition.topicId,
-  }
-  const own = Object.entries(facts).map(([name, fact]) => ({
-    key: HEADER_PREFIX + name,
-    value: String(fact),
-  }))
+  })
   const record = { ...rest, headers: [...headers, ...own] }
   return { record, sourceOffset: offset, bytes: recordBytes(record, 0, TURN_RECORDS), hasKey: !!rest.key }
 }

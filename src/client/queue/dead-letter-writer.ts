@@ -1,4 +1,5 @@
 /** Writes the dead letters of a share group whose brokers cannot, in the form that they would have. */
+import { deadLetterHeadersOf, withoutDeadLetterHeaders } from '../../protocol/dead-letter-headers.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import type { ShareDelivery } from '../share/held-records.ts'
 import { ensureDeadLetterTopic } from '../share/job-topics.ts'
@@ -6,7 +7,6 @@ import type { RetryPolicy } from '../share/retry-policy.ts'
 import type { ShareSettings } from '../share/share-settings.ts'
 import { JobSender } from './job-sender.ts'
 
-const HEADER_PREFIX = '__dlq.errors.'
 /** The reasons in Kafka's words (KIP-1191), by the outcome of the last attempt. */
 const REASONS = {
   reject: 'Offset rejected by client.',
@@ -38,24 +38,18 @@ export class DeadLetterWriter {
 
   /** Resolves when the letter is stored. Only then may the caller give the record up. */
   async write({ source, record }: ShareDelivery, attempt: number, outcome: keyof typeof REASONS) {
-    const facts = {
-      topic: source.topic,
-      partition: source.partition,
+    const own = deadLetterHeadersOf({
+      ...source,
       offset: record.offset,
       group: this.#group,
-      'delivery.count': attempt,
+      deliveryCount: attempt,
       message: REASONS[outcome],
-      'topic.id': source.topicId,
-    }
+    })
     const { key, value, headers } = this.#copies ? record : { key: null, value: null, headers: [] }
     await this.#sender.send({
       key,
       value,
-      headers: [
-        // A record that was a dead letter itself has the headers of that one.
-        ...headers.filter(header => !String(header.key).startsWith(HEADER_PREFIX)),
-        ...Object.entries(facts).map(([name, fact]) => ({ key: HEADER_PREFIX + name, value: String(fact) })),
-      ],
+      headers: [...withoutDeadLetterHeaders(headers), ...own],
       timestamp: this.#client.clock.wall(),
     })
   }

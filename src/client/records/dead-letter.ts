@@ -2,6 +2,7 @@
  * Recognizes the dead letters of Kafka's share groups (KIP-1191), of Kafka Connect and of Spring by their
  * headers. Anybody who may write to a topic chooses what these say.
  */
+import { DEAD_LETTER_HEADER_PREFIX } from '../../protocol/dead-letter-headers.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 
 export interface DeadLetter {
@@ -24,7 +25,7 @@ export interface DeadLetter {
 
 /** `all` begins the name of each header of a letter, and `place` those that name the record. */
 const CONVENTIONS = [
-  { writer: 'Kafka', all: '__dlq.errors.', place: '__dlq.errors.', reason: 'message' },
+  { writer: 'Kafka', all: DEAD_LETTER_HEADER_PREFIX, place: DEAD_LETTER_HEADER_PREFIX, reason: 'message' },
   { writer: 'Connect', all: '__connect.errors.', place: '__connect.errors.', reason: 'exception.message' },
   { writer: 'Spring', all: 'kafka_dlt-', place: 'kafka_dlt-original-', reason: 'exception-message' },
 ] as const

@@ -7,10 +7,10 @@
  *     topic.id, timestamp                                          with which a redrive sends the same event
  */
 import type { OutgoingRecord } from '../../../client/producer.ts'
+import { DEAD_LETTER_HEADER_PREFIX as PREFIX } from '../../../protocol/dead-letter-headers.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { PublishedRecord, RetryState } from './cursor.ts'
 
-const PREFIX = '__dlq.errors.'
 const NAMES = [
   'topic',
   'partition',
