@@ -5,10 +5,11 @@
 import type { Timer } from '../../base/clock.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { DeadLetterWriter } from '../../client/queue/dead-letter-writer.ts'
+import { setUpShareGroup } from '../../client/share/group-defaults.ts'
 import type { AcknowledgeOutcome, ShareDelivery } from '../../client/share/held-records.ts'
 import { type RetryPolicy, readRetryPolicy } from '../../client/share/retry-policy.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
-import { prepareShareGroup, type ShareStart } from '../../client/share/share-start.ts'
+import { requireShareTopics, type ShareStart } from '../../client/share/share-start.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 import type { Consumption } from './consume-partitions.ts'
@@ -33,8 +34,9 @@ export async function consumeShared(
 ): Promise<void> {
   const { group, regex, from } = consumption
   const topics = (await requireTopics(client, consumption.topics, { regex })).map(({ name }) => name)
-  const topicIds = await prepareShareGroup(client, { group, topics, from, allowCreate: false })
-  const policy = await readRetryPolicy(client, { group, topics })
+  const topicIds = await requireShareTopics(client, { topics, allowCreate: false })
+  const start = { group, topics, from }
+  const policy = await readRetryPolicy(client, start, await setUpShareGroup(client, start))
   await new SharePrinter(client, terminal, { ...consumption, topics }, policy).run(topicIds)
 }
 

@@ -17,6 +17,7 @@ import type { BatchRecord } from '../../protocol/record.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { PartitionFetcher } from '../partition-fetcher.ts'
 import { decodedBytesOf } from '../share/acquired-records.ts'
+import { type GroupSetup, readGroupSetup } from '../share/group-defaults.ts'
 import type { ShareDelivery } from '../share/held-records.ts'
 import { RetryBackoff } from '../share/retry-backoff.ts'
 import { DEFAULT_POLICY, type RetryPolicy, readRetryPolicy } from '../share/retry-policy.ts'
@@ -69,9 +70,10 @@ export class FailedJobs {
     )
   }
 
-  async readPolicy(): Promise<RetryPolicy> {
+  async readPolicy(setup?: GroupSetup): Promise<RetryPolicy> {
     this.#policyReadMs = this.#client.clock.mono()
-    const policy = await readRetryPolicy(this.#client, this.#options)
+    setup ??= await readGroupSetup(this.#client, this.#options.group)
+    const policy = await readRetryPolicy(this.#client, this.#options, setup)
     // The writer creates its topic again after a reset, which would otherwise look like an older group.
     if (this.#letters) this.#policy = { ...this.#policy, deliveryLimit: policy.deliveryLimit }
     else {

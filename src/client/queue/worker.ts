@@ -178,10 +178,10 @@ class JobRunner implements Worker {
     try {
       const topicIds = await requireShareTopics(this.#client, { topics, allowCreate: true })
       const isNew = await isNewGroup(this.#client, group)
-      await setUpShareGroup(this.#client, this.#options, isNew)
+      const setup = await setUpShareGroup(this.#client, this.#options, isNew)
       this.#isIsolated = isNew
       // The worker of an existing group can run jobs although it does not reach the controller.
-      const [policy] = await Promise.all([this.#failed.readPolicy(), this.#ensureIsolation()])
+      const [policy] = await Promise.all([this.#failed.readPolicy(setup), this.#ensureIsolation()])
       this.#hadDefaults = isNew || policy.deadLetterTopic !== undefined
       await this.#consumer.start(topicIds)
     } catch (error) {
@@ -355,7 +355,7 @@ class JobRunner implements Worker {
 }
 
 /** Returns the error with which a broker refuses a change. Rejects if another attempt may succeed. */
-function refusalOf(change: Promise<void>): Promise<Error | undefined> {
+function refusalOf(change: Promise<unknown>): Promise<Error | undefined> {
   return change.then(
     () => undefined,
     error => (isFinalResponse(error) ? error : Promise.reject(error)),

@@ -10,6 +10,7 @@
  *   Each step can be repeated. So two first members may start at once, and either may die at any point.
  */
 import { KafkaError } from '../../protocol/errors.ts'
+import type { ConfigValue } from '../admin/configs.ts'
 import { readFinalizedFeatures } from '../admin/features.ts'
 import { findGroup } from '../groups.ts'
 import type { KafkaClient } from '../kafka-client.ts'
@@ -35,12 +36,31 @@ export const RETRY_FOREVER = 'loggerhead.share.retry.forever'
 export const DEFAULT_BACKOFF_MS = 1_000
 
 /** What the brokers can do for a group. The rest is left to its members (`RetryPolicy`). */
-export interface ShareSupport {
+interface ShareSupport {
   readonly hasBackoff: boolean
   readonly hasDeadLetters: boolean
 }
 
-export async function readShareSupport(client: KafkaClient): Promise<ShareSupport> {
+/** What decides about the failing records of a group. */
+export interface GroupSetup {
+  readonly support: ShareSupport
+  /** Undefined if the user may not read them. */
+  readonly settings: readonly ConfigValue[] | undefined
+}
+
+export async function readGroupSetup(
+  client: KafkaClient,
+  group: string,
+  support?: ShareSupport,
+): Promise<GroupSetup> {
+  const names = [DELIVERY_LIMIT, LETTER_TOPIC, RETRY_BACKOFF, RETRY_FOREVER]
+  return {
+    support: support ?? (await readShareSupport(client)),
+    settings: await findSettings(client, { type: 'group', name: group }, names),
+  }
+}
+
+async function readShareSupport(client: KafkaClient): Promise<ShareSupport> {
   const levels = await readFinalizedFeatures(client)
   return { hasBackoff: levels.has('loggerhead.version'), hasDeadLetters: levels.get('share.version')! >= 2 }
 }
@@ -56,22 +76,24 @@ export async function isNewGroup(client: KafkaClient, group: string): Promise<bo
 }
 
 /** Applies the settings of a member that is about to join, and the defaults if the group is new. */
-export async function setUpShareGroup(client: KafkaClient, start: ShareSettings, isNew?: boolean) {
+export async function setUpShareGroup(
+  client: KafkaClient,
+  start: ShareSettings,
+  isNew?: boolean,
+): Promise<GroupSetup> {
   isNew ??= await isNewGroup(client, start.group)
   const support = await readShareSupport(client)
-  if (!isNew) {
-    await configureShareGroup(client, { ...start, config: supported(start.config, support) })
-    // The members of an existing group start even without the rights for this.
-    if (support.hasDeadLetters) await restoreLetterTopic(client, start).catch(() => {})
-    return
-  }
-  try {
-    await setUpNewGroup(client, start, support)
-  } catch (error) {
-    if (!(error instanceof KafkaError && error.error.endsWith('AUTHORIZATION_FAILED'))) throw error
-    const text = `the new group ${start.group} needs its settings and its dead-letter topic: ${error.message}`
-    throw new KafkaError(error.error, text)
-  }
+  if (isNew)
+    await setUpNewGroup(client, start, support).catch(error => {
+      if (!(error instanceof KafkaError && error.error.endsWith('AUTHORIZATION_FAILED'))) throw error
+      const text = `the new group ${start.group} needs its settings and its dead-letter topic: ${error.message}`
+      throw new KafkaError(error.error, text)
+    })
+  else await configureShareGroup(client, { ...start, config: supported(start.config, support) })
+  const setup = await readGroupSetup(client, start.group, support)
+  // The members of an existing group start even without the rights for this.
+  if (!isNew && support.hasDeadLetters) await restoreLetterTopic(client, start, setup).catch(() => {})
+  return setup
 }
 
 async function setUpNewGroup(client: KafkaClient, start: ShareSettings, support: ShareSupport) {
@@ -112,11 +134,8 @@ async function setUpNewGroup(client: KafkaClient, start: ShareSettings, support:
 }
 
 /** People delete the topic to empty it. The broker would then hold the group's failed jobs for ever. */
-async function restoreLetterTopic(client: KafkaClient, { group, topics }: ShareSettings): Promise<void> {
-  const name = chosenIn(
-    await findSettings(client, { type: 'group', name: group }, [LETTER_TOPIC]),
-    LETTER_TOPIC,
-  )
+async function restoreLetterTopic(client: KafkaClient, { group, topics }: ShareSettings, setup: GroupSetup) {
+  const name = chosenIn(setup.settings, LETTER_TOPIC)
   if (name && name === (await defaultDeadLetterTopicOf(client, group, topics)))
     await ensureDeadLetterTopic(client, { name, topics, writer: 'broker' })
 }

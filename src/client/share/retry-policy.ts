@@ -12,15 +12,15 @@ import type { KafkaClient } from '../kafka-client.ts'
 import {
   DEFAULT_BACKOFF_MS,
   DELIVERY_LIMIT,
+  type GroupSetup,
   LETTER_COPIES,
   LETTER_TOPIC,
   RETRY_BACKOFF,
   RETRY_BACKOFF_MAX,
   RETRY_FOREVER,
-  readShareSupport,
 } from './group-defaults.ts'
 import { defaultDeadLetterTopicOf } from './job-topics.ts'
-import { chosenIn, findBrokerSetting, findSettings, type ShareSettings } from './share-settings.ts'
+import { chosenIn, findBrokerSetting, type ShareSettings } from './share-settings.ts'
 
 export interface RetryPolicy {
   /** The number of deliveries after which the broker gives a record up. It may be Infinity. */
@@ -40,13 +40,11 @@ export const DEFAULT_POLICY: RetryPolicy = { deliveryLimit: 5 }
 const BACKOFF_MS_MAX = 60_000
 
 /** Throws a `TypeError` if `config` has an invalid value that only the member would use. */
-export async function readRetryPolicy(client: KafkaClient, start: ShareSettings): Promise<RetryPolicy> {
-  const { group, topics, config = {} } = start
-  const names = [DELIVERY_LIMIT, LETTER_TOPIC, RETRY_BACKOFF, RETRY_FOREVER]
-  const [support, settings] = await Promise.all([
-    readShareSupport(client),
-    findSettings(client, { type: 'group', name: group }, names),
-  ])
+export async function readRetryPolicy(
+  client: KafkaClient,
+  { group, topics, config = {} }: ShareSettings,
+  { support, settings }: GroupSetup,
+): Promise<RetryPolicy> {
   const limit =
     settings?.find(({ name }) => name === DELIVERY_LIMIT)?.value ??
     (await findBrokerSetting(client, `group.${DELIVERY_LIMIT}`))
