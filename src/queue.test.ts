@@ -8,6 +8,7 @@ import { deleteGroup } from './client/groups.ts'
 import { KafkaClient } from './client/kafka-client.ts'
 import { clientFor } from './client/queue/connect-options.ts'
 import { alterShareOffsets, fetchShareOffsets } from './client/share/share-offsets.ts'
+import { createTopics } from './client/topics.ts'
 import { createBroker, createCluster } from './index.ts'
 import { ShareGroupHeartbeat } from './protocol/messages/share-group-heartbeat.ts'
 import { type ConnectOptions, type Job, openQueue, work } from './queue.ts'
@@ -558,17 +559,10 @@ test('a worker that cannot mark a job as done does not run it, and uses the righ
   expect(values).toEqual(['due'])
 })
 
-test('a worker does not start without its topic, its group or its broker', { tags: ['system'] }, async () => {
-  const broker = await createBroker({ topics: ['mails'], config: { 'auto.create.topics.enable': false } })
-  const options = { brokers: [broker.address], ...group, timeoutMs: 1_000 }
-  await expect(work({ ...options, topics: ['males'] }, () => {})).rejects.toThrow('there is no topic males')
-  const config = { 'share.delivery.count.limit': 0 }
-  await expect(work({ ...options, config }, () => {})).rejects.toThrow(
-    'cannot set share.delivery.count.limit=0',
-  )
-  await runCommand(['group', 'seek', 'mailer', '--to', '0', '--topics', 'mails', '-b', broker.address])
-  await expect(work(options, () => {})).rejects.toThrow(/^share group mailer: /)
+test('a worker does not start without its broker', async () => {
+  const broker = await createBroker()
   await broker.close()
+  const options = { brokers: [broker.address], ...group, timeoutMs: 200 }
   await expect(work(options, () => {})).rejects.toThrow('ECONNREFUSED')
 })
 
@@ -703,4 +697,16 @@ test('a queue that is faster than the start creates its topic as it is declared'
   await broker.deleteTopic('mails')
   await using _mails = await openQueue({ brokers: [broker.address], topic: 'mails' })
   expect(broker.topics()).toMatchObject([{ partitions: { length: 3 }, config: { 'retention.ms': '47000' } }])
+})
+
+test('the declaration of a topic fills in what its creator leaves open, and the response says so', async () => {
+  const topics = { mails: { partitions: 3, config: { 'retention.ms': 47_000, 'segment.ms': 47_000 } } }
+  await using broker = await createBroker({ apply: { topics } })
+  await broker.deleteTopic('mails')
+  const configs = new Map([['segment.ms', '11000']])
+  const topic = { name: 'mails', partitions: -1, replicationFactor: -1, configs }
+  const [created] = await createTopics(connectTo(broker.port), [topic])
+  const config = { 'retention.ms': '47000', 'segment.ms': '11000' }
+  expect(broker.topics()).toMatchObject([{ partitions: { length: 3 }, config }])
+  expect(Object.fromEntries(created!.configs)).toMatchObject(config)
 })

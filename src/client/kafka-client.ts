@@ -21,6 +21,13 @@ import { errorOf, hasErrorCode, requireSuccess, topicErrorOf } from './error-res
 import { type ClientLogin, MechanismError } from './login.ts'
 import { Backoff, isFinalResponse, isTemporary, retrying } from './retry.ts'
 
+/** What a request for some topics may do to them. The schema of Metadata explains Loggerhead's own flags. */
+export interface TopicLookup {
+  readonly allowCreate?: boolean
+  readonly createsOwnTopics?: boolean
+  readonly addsJobs?: boolean
+}
+
 export interface ClientOptions {
   bootstrap: readonly Address[]
   world: ClientWorld
@@ -315,12 +322,14 @@ export class KafkaClient {
    */
   async refresh(
     topics: readonly string[] | null,
-    { allowCreate = false }: { allowCreate?: boolean } = {},
+    { allowCreate = false, createsOwnTopics = false, addsJobs = false }: TopicLookup = {},
   ): Promise<KnownTopic[]> {
     const request = {
       topics: topics?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: allowCreate,
       includeServiceLogs: topics === null,
+      createsOwnTopics,
+      addsJobs,
     }
     let answer = await this.ask(Metadata, request)
     if (answer.controllerId < 0 && (await this.#preferAnotherBroker(answer.clusterId)))
@@ -334,7 +343,7 @@ export class KafkaClient {
    * Returns a topic, after waiting until all its partitions have leaders. If `allowCreate` is true, the
    * broker may create the topic first.
    */
-  async requireTopic(name: string, options: { allowCreate?: boolean } = {}): Promise<KnownTopic> {
+  async requireTopic(name: string, options: TopicLookup = {}): Promise<KnownTopic> {
     const pauses = this.pauses()
     for (let isFirst = true; ; isFirst = false) {
       const [topic] = await this.refresh([name], options)

@@ -5,7 +5,6 @@
 import type { ErrorName } from '../protocol/errors.ts'
 import { ownTopicConfigsOf } from '../protocol/queue-topics.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { isTemporary } from './retry.ts'
 import { type AdminNewTopic, type CreatedTopic, createTopics } from './topics.ts'
 
 /** The ways in which other brokers refuse a setting that they do not know. */
@@ -33,13 +32,4 @@ export async function createOwnTopics(
   )
   const byName = new Map(plain.map(one => [one.topic, one]))
   return created.map(one => byName.get(one.topic) ?? one)
-}
-
-/** Leaves a final refusal to the lookup that follows, which explains it as it does for a producer. */
-export function createOwnTopicOnUse(client: KafkaClient, name: string): Promise<void> {
-  return client.retry(async () => {
-    const topic = { name, partitions: -1, replicationFactor: -1, configs: new Map() }
-    const { error } = (await createOwnTopics(client, [topic]))[0]!
-    if (error && isTemporary(error)) throw error
-  })
 }

@@ -22,11 +22,29 @@ export const KEEP_ALL_CONFIGS: ReadonlyMap<string, string> = new Map([
   ['retention.bytes', '-1'],
 ])
 
-/** The settings of a topic of jobs. Apache Kafka refuses the last one. */
-export const QUEUE_TOPIC_CONFIGS: ReadonlyMap<string, string> = new Map([
+/**
+ * The settings of a dead-letter topic, besides its consent. The size is nearly the largest request that a
+ * broker takes by default. The limit of the jobs' topic would not do: a copy has more headers than its job,
+ * is not compressed, and that limit can be raised later.
+ */
+export const DEAD_LETTER_CONFIGS: ReadonlyMap<string, string> = new Map([
   ...KEEP_ALL_CONFIGS,
-  [FINISHED_RETENTION, String(BROKER_RETENTION)],
+  ['max.message.bytes', String(96 << 20)],
 ])
+
+/** The broker setting with the text that must begin the name of each dead-letter topic. */
+export const DEAD_LETTER_PREFIX = 'errors.deadletterqueue.topic.name.prefix'
+
+const NAME_LENGTH_MAX = 249
+
+/** Returns the name of the dead-letter topic that Loggerhead gives a group which reads `topics`. */
+export function deadLetterTopicOf(group: string, topics: readonly string[], brokerPrefix?: string | null) {
+  const prefix = brokerPrefix || 'dlq.'
+  // Groups whose names become equal share the topic. That works, because each letter names its group.
+  const name = prefix + group.replaceAll(/[^\w.-]/g, '-')
+  // A group that reads its own dead letters would get a failing job for ever.
+  return (topics.includes(name) ? prefix + name : name).slice(0, NAME_LENGTH_MAX)
+}
 
 /** The topic setting with which `retention.ms` spares what a subscription or a share group still needs. */
 export const RETENTION_WAIT = 'loggerhead.retention.wait'

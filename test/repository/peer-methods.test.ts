@@ -89,6 +89,7 @@ test('the list has every method', () => {
       "shared-log.read",
       "shared-log.readIndex",
       "tiers.propose",
+      "topics.adopt",
       "transactions.findOpen",
       "users.bootstrap",
     ]

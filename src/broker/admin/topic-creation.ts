@@ -8,13 +8,7 @@ import { ErrorCode, errorFromCode, KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
-import {
-  BROKER_RETENTION,
-  DEAD_LETTER_CONSENT,
-  FINISHED_RETENTION,
-  isImplicitConfig,
-  KEEP_ALL_CONFIGS,
-} from '../../protocol/queue-topics.ts'
+import { DEAD_LETTER_CONSENT, FINISHED_RETENTION, KEEP_ALL_CONFIGS } from '../../protocol/queue-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { IgnoredSettings } from '../../settings/effective-settings.ts'
@@ -23,6 +17,7 @@ import { requireTierRules } from '../../settings/tiering/topic-rules.ts'
 import { parseTopicSettings, requireCompaction, type TopicOverrides } from '../../settings/topic-settings.ts'
 import type { TopicProtection } from '../../state-machines/protection.ts'
 import type { RequestedTopic, TopicAdmin } from '../../state-machines/topic-admin.ts'
+import { serveTopicAdoption } from './topic-adoption.ts'
 
 /**
  * Sends a request of this broker to the controller, and returns the response. `owner` gets what it creates.
@@ -63,6 +58,7 @@ export class TopicCreation implements TopicAdmin {
     this.#settings = settings
     this.#ignored = ignored
     this.protection = protection
+    serveTopicAdoption(cluster)
   }
 
   /**
@@ -75,7 +71,7 @@ export class TopicCreation implements TopicAdmin {
     charge?: ChargeMutations,
   ): Promise<(TopicImage | KafkaError)[]> {
     const wanted = topics
-      .map(topic => withOwnDefaults(isOnUse(topic) ? this.#asDeclared(topic.name, topic) : topic))
+      .map(topic => this.complete(topic))
       .map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
@@ -101,23 +97,34 @@ export class TopicCreation implements TopicAdmin {
     }
   }
 
-  /** A client can be faster than the start that creates the declared topics. */
-  #asDeclared(name: string, options: Partial<RequestedTopic>): RequestedTopic {
-    const declared = this.#declared?.findTopic(name)
+  /**
+   * Fills in what a request leaves open: from the topic's declaration, because a client can be faster than
+   * the start that creates the declared topics, and else from the defaults for its kind of topic.
+   */
+  complete(topic: RequestedTopic): RequestedTopic {
+    const declared = this.#declared?.findTopic(topic.name)
+    if (!declared) return withOwnDefaults(topic)
     const countOf = (key: 'partitions' | 'replicationFactor') =>
-      (options[key] ?? -1) === -1 ? (declared?.[key] ?? -1) : options[key]!
-    return {
-      assignments: [],
-      ...options,
-      name,
+      topic[key] === -1 && [...topic.assignments].length === 0 ? declared[key] : topic[key]
+    return withOwnDefaults({
+      ...topic,
       partitions: countOf('partitions'),
       replicationFactor: countOf('replicationFactor'),
-      configs: [...(options.configs ?? []), ...(declared?.configs ?? [])],
-    }
+      configs: [...declared.configs, ...topic.configs],
+    })
   }
 
   async createNew(name: string, options: Partial<RequestedTopic>): Promise<TopicImage> {
-    const wanted = this.#asDeclared(name, options)
+    // Nobody has asked for this topic, so its declared settings come before those of the caller.
+    const configs = [...(options.configs ?? []), ...(this.#declared?.findTopic(name)?.configs ?? [])]
+    const wanted = this.complete({
+      partitions: -1,
+      replicationFactor: -1,
+      assignments: [],
+      ...options,
+      name,
+      configs,
+    })
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
     const source = wanted.configs.find(one => isSourceSetting(one.name))
     if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)
@@ -146,10 +153,7 @@ export class TopicCreation implements TopicAdmin {
   }
 
   #parseSettings({ name, configs, partitions, assignments }: RequestedTopic): TopicOverrides {
-    const given = parseTopicSettings(this.#settings, configs)
-    // A dead letter waits for a person, who may take longer than the brokers' retention.
-    const wanted =
-      given.get(DEAD_LETTER_CONSENT) === 'true' ? new Map([...KEEP_ALL_CONFIGS, ...given]) : given
+    const wanted = parseTopicSettings(this.#settings, configs)
     if (name === SCHEMAS_TOPIC) {
       requireCompaction(name, wanted)
       if (Math.max(partitions, [...assignments].length) > 1)
@@ -182,18 +186,19 @@ export class TopicCreation implements TopicAdmin {
 
 const TIMEOUT_MS = 5_000
 
-/** Returns whether a request stands for a creation on first use, by `loggerhead/queue` or the event bus. */
-function isOnUse({ partitions, assignments, configs }: RequestedTopic): boolean {
-  const isQueue = configs.some(
-    one => one.name === FINISHED_RETENTION && one.value === String(BROKER_RETENTION),
+/** Jobs wait for a worker and dead letters for a person, who may take longer than the brokers' retention. */
+function keepsAll({ name, value }: RequestedTopic['configs'][number]): boolean {
+  return (
+    name === FINISHED_RETENTION || (name === DEAD_LETTER_CONSENT && value?.trim().toLowerCase() === 'true')
   )
-  const isPlain = configs.length === 1 && isImplicitConfig(configs[0]!.name, configs[0]!.value)
-  return (isQueue || isPlain) && partitions === -1 && [...assignments].length === 0
 }
 
-/** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */
 function withOwnDefaults(topic: RequestedTopic): RequestedTopic {
-  if (topic.name !== SCHEMAS_TOPIC) return topic
+  if (topic.name !== SCHEMAS_TOPIC) {
+    const defaults = topic.configs.some(keepsAll) ? [...KEEP_ALL_CONFIGS] : []
+    return { ...topic, configs: [...defaults.map(([name, value]) => ({ name, value })), ...topic.configs] }
+  }
+  // A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it.
   const usesDefault = topic.partitions === -1 && [...topic.assignments].length === 0
   const configs = [{ name: 'cleanup.policy', value: 'compact' }, ...topic.configs]
   return { ...topic, partitions: usesDefault ? 1 : topic.partitions, configs }

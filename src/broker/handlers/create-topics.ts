@@ -139,8 +139,10 @@ function accepted(
   const success = { name: topic.name, topicId, errorCode: 0, errorMessage: null }
   if (!isAllowedOnTopic(context, AclOperation.DESCRIBE_CONFIGS, topic.name))
     return { ...success, topicConfigErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, configs: null }
-  const wanted = new Map(topic.configs.map(({ name, value }) => [name, value ?? '']))
-  const overrides = context.broker.topicCreation.protection.withoutIgnored(topic.name, wanted)
+  const { topicCreation } = context.broker
+  const { configs } = topicCreation.complete(wantedOf(topic))
+  const wanted = new Map(configs.map(({ name, value }) => [name, value ?? '']))
+  const overrides = topicCreation.protection.withoutIgnored(topic.name, wanted)
   return {
     ...success,
     numPartitions: partitions.length,

@@ -12,6 +12,8 @@
  * kafka-go joins again only if the topic is still missing right afterwards, as it is in Kafka, and would
  * otherwise never consume it. So a leader gets the error once more after it has sent that assignment.
  *
+ * For `loggerhead/queue`, the response also waits until the topic has become a queue (`topic-adoption`).
+ *
  * Versions:
  *
  * - v0: an empty list of topics means all topics. Later versions use null for this.
@@ -21,13 +23,15 @@
  */
 
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
+import { ownTopicConfigsOf } from '../../protocol/queue-topics.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import { validateTopicName } from '../../storage/log/segment-names.ts'
+import { adoptTopic } from '../admin/topic-adoption.ts'
 import type { TopicToDescribe } from '../admin/topic-encoder.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -72,7 +76,7 @@ export const metadata = handler(Metadata, {
   },
 })
 
-const { DESCRIBE } = AclOperation
+const { DESCRIBE, WRITE } = AclOperation
 /** Number of topics after which the time of the turn is looked at. */
 const TOPICS_PER_STEP = 256
 /** Long enough for SyncGroup and OffsetFetch. A later request belongs to the next rebalance. */
@@ -135,13 +139,19 @@ async function findWanted(
   if (!isGrantedOnNamedTopic(context, DESCRIBE, wanted.name))
     return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
+  if (topic && request.addsJobs && isAllowedOnTopic(context, WRITE, topic.name))
+    // After an error, the client adds no job, because the topic would not keep it.
+    return adoptTopic(cluster, topic, 'jobs').then(
+      () => topic,
+      error => unknownTopic(wanted, wireErrorOf(error, context.broker).errorCode),
+    )
   if (topic) return repeatsError(wanted.name, context) ? justCreated(wanted, context) : topic
   // A request may name tens of thousands of unknown topics, so no error is thrown for each of them.
   if (validateTopicName(wanted.name)) return unknownTopic(wanted, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {
-    await createOnUse(wanted.name, context)
+    await createOnUse(wanted.name, request, context)
     const { session, broker } = context
     if (session.isAssigning) session.newTopic = { name: wanted.name, createdAt: broker.clock.mono() }
     return justCreated(wanted, context)
@@ -167,12 +177,18 @@ function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerConte
   return allowAutoTopicCreation && broker.config.value('auto.create.topics.enable')
 }
 
-async function createOnUse(name: string, { broker, session }: HandlerContext): Promise<TopicImage> {
+async function createOnUse(name: string, request: Request, { broker, session }: HandlerContext) {
   const { internalTopics, topicCreation } = broker
   const internal = internalTopics.find(name)
-  return internal
-    ? internalTopics.require(internal)
-    : topicCreation.createOnUse(name, { owner: ownerOf(session.user) })
+  if (internal) return internalTopics.require(internal)
+  const owner = ownerOf(session.user)
+  if (!request.createsOwnTopics) return topicCreation.createOnUse(name, { owner })
+  const configs = ownTopicConfigsOf(name).map(([name, value]) => ({ name, value }))
+  return topicCreation.createOnUse(name, { owner, configs }).catch(error => {
+    // During a rolling upgrade, the controller may not know the setting yet.
+    if (!(error instanceof KafkaError && error.error === 'INVALID_CONFIG')) throw error
+    return topicCreation.createOnUse(name, { owner })
+  })
 }
 
 function unknownTopic({ name, topicId }: MetadataRequestTopic, errorCode: number): MetadataTopic {

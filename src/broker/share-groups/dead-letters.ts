@@ -21,22 +21,37 @@ import type { InFlightRange, InFlightState } from '../../coordinator/delivery/in
 import { deadLetterHeadersOf, withoutDeadLetterHeaders } from '../../protocol/dead-letter-headers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
-import { DEAD_LETTER_CONSENT } from '../../protocol/queue-topics.ts'
+import {
+  DEAD_LETTER_CONFIGS,
+  DEAD_LETTER_CONSENT,
+  deadLetterTopicOf,
+  DEAD_LETTER_PREFIX as PREFIX,
+} from '../../protocol/queue-topics.ts'
 import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
+import { defaultFactorOf } from '../../settings/default-replication.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
+import type { Config } from '../../settings/load.ts'
+import { adoptTopic } from '../admin/topic-adoption.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { Users } from '../authentication/users.ts'
 import { readLogBatches } from '../fetching/log-batches.ts'
-import { type AccessContext, accessContextOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
+import {
+  type AccessContext,
+  accessContextOf,
+  isAllowedOnTopic,
+  isGrantedOnTopic,
+  mayCreateTopic,
+} from '../requests/access.ts'
 import type { ShareQueueSettings } from './share-queue-settings.ts'
 
 export interface DeadLetterOptions extends Pick<AccessContext['broker'], 'authorizer' | 'internalTopics'> {
   readonly cluster: Cluster
+  readonly config: Config
   readonly users: Users
   readonly clock: Clock
   readonly settings: SettingsReader
@@ -85,7 +100,6 @@ interface TopicRules {
   readonly needsKeys: boolean
 }
 
-const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const READ_BYTES = 16 << 10
 const BATCH_BYTES_MAX = 1 << 20
@@ -224,22 +238,34 @@ export class DeadLetters {
 
   async #requireTopic(source: DeadLetterSource, copies: boolean): Promise<TopicImage> {
     const { deadLetterTopic: name, runAs } = source.settings
-    const { cluster, settings, topicCreation } = this.#options
+    const { cluster, settings } = this.#options
     const prefix = settings.value(PREFIX) ?? ''
     if (!name.startsWith(prefix)) refuse(`the name ${name} must start with ${prefix}, the value of ${PREFIX}`)
+    // People delete the topic that our clients gave a group, to empty it. Its user may have it back.
+    const isOwn = runAs && name === deadLetterTopicOf(source.groupId, [source.partition.topic], prefix)
     const present = cluster.metadata.findTopic(name)
-    if (!present && !settings.value(AUTO_CREATE))
+    if (!present && !isOwn && !settings.value(AUTO_CREATE))
       refuse(`create the topic ${name} with ${DEAD_LETTER_CONSENT}=true`)
     this.#requireRights(source, copies)
-    const topic =
-      present ??
-      (await topicCreation.createOnUse(name, {
-        owner: runAs && ownerOf(runAs.user),
-        configs: [{ name: DEAD_LETTER_CONSENT, value: 'true' }],
-      }))
+    const topic = present ?? (await this.#create(source))
+    // A consumer that waits for the letters may have created it again first.
+    if (isOwn && isAllowedOnTopic(accessContextOf(this.#options, runAs), AclOperation.ALTER_CONFIGS, name))
+      await adoptTopic(cluster, topic, 'dead-letters')
     const consents =
       cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name).get(DEAD_LETTER_CONSENT) === 'true'
     return consents ? topic : refuse(`set ${DEAD_LETTER_CONSENT}=true for the topic ${name}`)
+  }
+
+  /** Creates a topic whose letters are as safe as their records. */
+  #create({ settings: { deadLetterTopic, runAs }, partition }: DeadLetterSource): Promise<TopicImage> {
+    const { config, cluster, topicCreation } = this.#options
+    const replicas = partition.replica.voters.members.length
+    const configs = [...DEAD_LETTER_CONFIGS, [DEAD_LETTER_CONSENT, 'true'] as const]
+    return topicCreation.createOnUse(deadLetterTopic, {
+      owner: runAs && ownerOf(runAs.user),
+      replicationFactor: replicas > defaultFactorOf(config, cluster.metadata) ? replicas : -1,
+      configs: configs.map(([name, value]) => ({ name, value })),
+    })
   }
 
   async #send(source: DeadLetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {

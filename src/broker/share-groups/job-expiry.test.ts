@@ -11,7 +11,7 @@ import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { peerMethod } from '../../protocol/peer-method.ts'
-import { FINISHED_RETENTION, QUEUE_TOPIC_CONFIGS } from '../../protocol/queue-topics.ts'
+import { BROKER_RETENTION, FINISHED_RETENTION } from '../../protocol/queue-topics.ts'
 
 const DAY_MS = 86_400_000
 const ROUNDS_MS = 12_000
@@ -20,7 +20,11 @@ const ROUNDS_MS = 12_000
 function play(shape: QueueShape, story: (fixture: QueueFixture) => Promise<void>) {
   const settings = { 'log.retention.check.interval.ms': 3_000, 'log.segment.delete.delay.ms': 0 }
   return QueueFixture.play({ ...shape, settings }, async fixture => {
-    await fixture.configure(Object.fromEntries(QUEUE_TOPIC_CONFIGS), ConfigResourceCode.TOPIC, 'jobs')
+    await fixture.configure(
+      { 'retention.ms': -1, [FINISHED_RETENTION]: BROKER_RETENTION },
+      ConfigResourceCode.TOPIC,
+      'jobs',
+    )
     const timestamp = fixture.cluster.client.clock.wall() - 8 * DAY_MS
     await fixture.produce(Array(4).fill({ value: 'old', timestamp }))
     await fixture.produce(1)

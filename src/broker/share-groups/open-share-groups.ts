@@ -22,7 +22,10 @@ import { ShareStateClient } from './share-state-client.ts'
 import { withNotices } from './state-notices.ts'
 
 export interface ShareGroupParts
-  extends Pick<BrokerCore, 'clock' | 'logger' | 'limitHits' | 'cluster' | 'authorizer' | 'internalTopics'> {
+  extends Pick<
+    BrokerCore,
+    'config' | 'clock' | 'logger' | 'limitHits' | 'cluster' | 'authorizer' | 'internalTopics'
+  > {
   readonly tasks: BackgroundTasks
   readonly host: HostProcess
   readonly users: Users

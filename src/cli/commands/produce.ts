@@ -4,9 +4,7 @@ import { fileSizeOf } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { createOwnTopicOnUse } from '../../client/own-topics.ts'
 import { type OutgoingRecord, Producer } from '../../client/producer.ts'
-import { findBrokerSetting } from '../../client/share/share-settings.ts'
 import { Compression, type CompressionName } from '../../protocol/compression.ts'
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
@@ -167,11 +165,7 @@ async function encoderFrom(
 
 async function openTopic(client: KafkaClient, topic: string, options: ProduceOptions): Promise<void> {
   if (options.allowAutoTopicCreation) {
-    const [known] = await client.refresh([topic])
-    const isOwn = !options.kafkaDefaults && known!.partitions.length === 0
-    if (isOwn && (await findBrokerSetting(client, 'auto.create.topics.enable')) !== 'false')
-      await createOwnTopicOnUse(client, topic)
-    await client.requireTopic(topic, { allowCreate: true })
+    await client.requireTopic(topic, { allowCreate: true, createsOwnTopics: !options.kafkaDefaults })
     return
   }
   const advice = `; create it with loggerhead topic create ${topic}, or let the broker do so with --allow-auto-topic-creation`

@@ -148,7 +148,7 @@ const JOB_OPTIONS = [...RECORD_FIELDS, ...TIMING_OPTIONS]
 
 /** Opens a queue, which then owns the client. */
 export async function startQueue(client: KafkaClient, topic: string): Promise<Queue> {
-  const jobs = new JobSender(client, topic, () => requireNamedTopic(client, topic, true))
+  const jobs = new JobSender(client, topic, () => requireNamedTopic(client, topic, true, { addsJobs: true }))
   try {
     await jobs.ready()
   } catch (error) {

@@ -1,10 +1,14 @@
 import { expect, test } from 'vitest'
 import type { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { playWorkers } from '../../../test/support/fixtures/worker-scene.ts'
+import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
 import { configure } from '../../../test/workloads/topics.ts'
-import { KEEP_ALL_CONFIGS, QUEUE_TOPIC_CONFIGS } from '../../protocol/queue-topics.ts'
+import { FINISHED_RETENTION, KEEP_ALL_CONFIGS } from '../../protocol/queue-topics.ts'
 import { describeConfigs } from '../admin/configs.ts'
+import { commitOffsets } from '../group-offsets.ts'
+import { KafkaClient } from '../kafka-client.ts'
 import { startQueue } from '../queue/job-queue.ts'
+import { startWorker, type WorkerOptions } from '../queue/worker.ts'
 import { deleteTopics } from '../topics.ts'
 import { prepareShareGroup } from './share-start.ts'
 
@@ -136,7 +140,10 @@ test('a group whose dead-letter topic would collide with another learns the reme
 test('a queue and a worker create topics in which only finished jobs expire, also after a deletion', () =>
   playWorkers(async (fixture, cluster) => {
     const expectQueue = async (name: string) =>
-      expect(await ownSettings(cluster, 'topic', name)).toEqual(Object.fromEntries(QUEUE_TOPIC_CONFIGS))
+      expect(await ownSettings(cluster, 'topic', name)).toEqual({
+        ...Object.fromEntries(KEEP_ALL_CONFIGS),
+        [FINISHED_RETENTION]: '-2',
+      })
     await fixture.work(() => {}, { topics: ['letters'] })
     await expectQueue('letters')
     await using queue = await startQueue(fixture.connect('producer'), 'mails')
@@ -147,3 +154,34 @@ test('a queue and a worker create topics in which only finished jobs expire, als
       await expectQueue('mails')
     }
   }))
+
+test('a worker without its topic, its settings or its group is refused within its timeout', () =>
+  playWorkers(
+    async (fixture, cluster) => {
+      const world = new SimulatedHost(cluster.simulation, 'worker').boot()
+      const expectRefusal = async (options: Partial<WorkerOptions>, message: string | RegExp) => {
+        const client = new KafkaClient({
+          bootstrap: [{ host: 'broker-1', port: 9092 }],
+          world,
+          timeoutMs: 200,
+        })
+        const startMs = fixture.now
+        const starting = startWorker(
+          client,
+          { group: 'g', topics: ['jobs'], ...options, onError() {} },
+          () => {},
+        )
+        await expect(starting).rejects.toThrow(message)
+        expect(fixture.now - startMs).toBeLessThan(400)
+      }
+      await commitOffsets(cluster.client, 'consumers', [{ topic: 'jobs', partition: 0, offset: 0 }])
+      await expectRefusal({ topics: ['males'] }, 'there is no topic males')
+      await expectRefusal(
+        { config: { 'share.delivery.count.limit': 0 } },
+        'cannot set share.delivery.count.limit=0',
+      )
+      await expectRefusal({ group: 'consumers' }, /^share group consumers: /)
+    },
+    [[1]],
+    { 'auto.create.topics.enable': false },
+  ))

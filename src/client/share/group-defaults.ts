@@ -133,7 +133,7 @@ async function setUpNewGroup(client: KafkaClient, start: ShareSettings, support:
   await configureShareGroup(client, change)
 }
 
-/** People delete the topic to empty it. The broker would then hold the group's failed jobs for ever. */
+/** People delete the topic to empty it. Kafka then drops the letters, and Loggerhead may lack a right. */
 async function restoreLetterTopic(client: KafkaClient, { group, topics }: ShareSettings, setup: GroupSetup) {
   const name = chosenIn(setup.settings, LETTER_TOPIC)
   if (name && name === (await defaultDeadLetterTopicOf(client, group, topics)))

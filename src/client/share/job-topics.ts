@@ -5,38 +5,38 @@
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import {
+  BROKER_RETENTION,
   DEAD_LETTER_CONSENT as CONSENT,
+  DEAD_LETTER_CONFIGS,
+  DEAD_LETTER_PREFIX,
+  deadLetterTopicOf,
+  FINISHED_RETENTION,
   KEEP_ALL_CONFIGS,
-  QUEUE_TOPIC_CONFIGS,
 } from '../../protocol/queue-topics.ts'
 import { alterConfigs } from '../admin/configs.ts'
 import type { KnownTopic } from '../cluster-view.ts'
-import type { KafkaClient } from '../kafka-client.ts'
+import type { KafkaClient, TopicLookup } from '../kafka-client.ts'
 import { isTemporary } from '../retry.ts'
 import { type AdminNewTopic, createTopics, inheritedFactorOf } from '../topics.ts'
 import { findBrokerSetting, findSettings } from './share-settings.ts'
 
-const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
-const NAME_LENGTH_MAX = 249
-/**
- * Nearly the largest request that a broker takes by default. The limit of the jobs' topic would not do: a
- * copy has more headers than its job, is not compressed, and that limit can be raised later.
- */
-const LETTER_BYTES_MAX = 96 << 20
 /** The bit of WRITE among the authorized operations of a topic. */
 const WRITE = 1 << 4
 
 /** Returns a topic of jobs. Creates it if it is missing, unless the broker forbids creation on first use. */
-export function ensureJobTopic(client: KafkaClient, name: string): Promise<KnownTopic> {
-  return ensureTopic(client, name, async () => {
+export function ensureJobTopic(client: KafkaClient, name: string, lookup: TopicLookup): Promise<KnownTopic> {
+  const createIt = async () => {
     // A user who may not read the setting is limited by the right to create the topic.
     if ((await findBrokerSetting(client, 'auto.create.topics.enable')) === 'false') return
     const topic = { name, partitions: -1, replicationFactor: -1 }
-    await create(client, { ...topic, configs: QUEUE_TOPIC_CONFIGS }).catch(error => {
+    // Loggerhead adds `KEEP_ALL_CONFIGS` itself, unless the topic is declared with other values.
+    const configs = new Map([[FINISHED_RETENTION, String(BROKER_RETENTION)]])
+    await create(client, { ...topic, configs }).catch(error => {
       if (!hasName(error, 'INVALID_CONFIG')) throw error
       return create(client, { ...topic, configs: KEEP_ALL_CONFIGS })
     })
-  })
+  }
+  return ensureTopic(client, name, createIt, lookup)
 }
 
 /** Returns the name of the dead-letter topic of a group that has not chosen one. */
@@ -45,11 +45,7 @@ export async function defaultDeadLetterTopicOf(
   group: string,
   topics: readonly string[],
 ) {
-  const prefix = (await findBrokerSetting(client, PREFIX)) || 'dlq.'
-  // Groups whose names become equal share the topic. That works, because each letter names its group.
-  const name = prefix + group.replaceAll(/[^\w.-]/g, '-')
-  // A group that reads its own dead letters would get a failing job for ever.
-  return (topics.includes(name) ? prefix + name : name).slice(0, NAME_LENGTH_MAX)
+  return deadLetterTopicOf(group, topics, await findBrokerSetting(client, DEAD_LETTER_PREFIX))
 }
 
 export interface DeadLetterTopic {
@@ -61,7 +57,7 @@ export interface DeadLetterTopic {
 
 /** Creates a dead-letter topic if it is missing, and checks that its writer can use it. */
 export async function ensureDeadLetterTopic(client: KafkaClient, { name, topics, writer }: DeadLetterTopic) {
-  const configs = new Map([...KEEP_ALL_CONFIGS, ['max.message.bytes', String(LETTER_BYTES_MAX)]])
+  const configs = new Map(DEAD_LETTER_CONFIGS)
   if (writer === 'broker') configs.set(CONSENT, 'true')
   await requireWriteRight(client, name)
   // During a reassignment, a partition has more replicas than usual.
@@ -115,11 +111,16 @@ async function adopt(client: KafkaClient, name: string, configs: ReadonlyMap<str
 }
 
 /** Creates the topic again in each round, because the reset of a test may delete it at once. */
-async function ensureTopic(client: KafkaClient, name: string, createIt: () => Promise<void>) {
+async function ensureTopic(
+  client: KafkaClient,
+  name: string,
+  createIt: () => Promise<void>,
+  lookup?: TopicLookup,
+) {
   const pauses = client.pauses()
   for (let round = 0; ; round++) {
     try {
-      return await client.requireTopic(name)
+      return await client.requireTopic(name, lookup)
     } catch (error) {
       if (!hasName(error, 'UNKNOWN_TOPIC_OR_PARTITION') || (round > 0 && !(await pauses.next()))) throw error
     }

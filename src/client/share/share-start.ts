@@ -38,11 +38,16 @@ export async function requireShareTopics(
 
 /**
  * Waits for a topic as `KafkaClient.requireTopic` does. If it is missing, the error has its name. With
- * `allowCreate`, it is created as a topic of jobs.
+ * `allowCreate`, it is created as a topic of jobs. With `addsJobs` too, an existing one may become that.
  */
-export async function requireNamedTopic(client: KafkaClient, topic: string, allowCreate: boolean) {
+export async function requireNamedTopic(
+  client: KafkaClient,
+  topic: string,
+  allowCreate: boolean,
+  { addsJobs = false } = {},
+) {
   try {
-    return await (allowCreate ? ensureJobTopic(client, topic) : client.requireTopic(topic))
+    return await (allowCreate ? ensureJobTopic(client, topic, { addsJobs }) : client.requireTopic(topic))
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
     if (error.error === 'UNKNOWN_TOPIC_OR_PARTITION')

@@ -56,6 +56,10 @@ export const Metadata = api(3, 'Metadata', {
     includeTopicAuthorizedOperations: bool.since(8).default(false),
     /** Loggerhead's own: whether the list of all topics has the logs of services too. */
     includeServiceLogs: bool.since(9).tagged(OWN_TAGS),
+    /** Loggerhead's own: whether a topic that this request creates waits for its subscribers. */
+    createsOwnTopics: bool.since(9).tagged(OWN_TAGS + 1),
+    /** Loggerhead's own: whether the client is about to add jobs, which makes these topics queues. */
+    addsJobs: bool.since(9).tagged(OWN_TAGS + 2),
   },
   response: {
     throttleTimeMs: int32.since(3).default(0),

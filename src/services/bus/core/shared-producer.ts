@@ -11,10 +11,8 @@
 import { LRUCache } from 'lru-cache'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { createOwnTopicOnUse } from '../../../client/own-topics.ts'
 import { type OutgoingRecord, Producer, sizeOfAll } from '../../../client/producer.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { accessDeniedOf, onTopic } from '../../api/rights.ts'
@@ -130,8 +128,7 @@ export class SharedProducer {
     const client = await host.topics.client(principal)
     const allowCreate = host.settings.value('auto.create.topics.enable')
     try {
-      if (isOwn && allowCreate && !isSystemTopic(name)) await createOwnTopicOnUse(client, name)
-      await client.requireTopic(name, { allowCreate })
+      await client.requireTopic(name, { allowCreate, createsOwnTopics: isOwn })
     } finally {
       await client.close()
     }
