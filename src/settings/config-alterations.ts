@@ -240,6 +240,8 @@ export interface ConfigEdit {
   /** One of the values of `ConfigOperation`, or an unknown number that the client has sent. */
   operation: number
   value: string | null
+  /** Whether to skip the edit if the resource has a value for the setting. */
+  keepsChosen?: boolean
 }
 
 /** Applies operations to the settings of a resource, and returns the new settings. */
@@ -249,7 +251,8 @@ export function applyOperations(
   findSetting: (name: string) => Setting | undefined,
 ): Settings {
   const next = new Map(present)
-  for (const { name, operation, value } of operations) {
+  for (const { name, operation, value, keepsChosen } of operations) {
+    if (keepsChosen && present.has(name)) continue
     switch (operation) {
       case ConfigOperation.SET:
         next.set(name, value!)

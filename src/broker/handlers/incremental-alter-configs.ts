@@ -25,6 +25,6 @@ function alterationsOf({ resources }: RequestOf<typeof IncrementalAlterConfigs>)
   return resources.map(({ resourceType, resourceName, configs }) => ({
     resourceType,
     resourceName,
-    operations: configs.map(({ name, configOperation: operation, value }) => ({ name, operation, value })),
+    operations: configs.map(({ configOperation: operation, ...edit }) => ({ ...edit, operation })),
   }))
 }

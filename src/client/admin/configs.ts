@@ -133,6 +133,8 @@ export interface AdminConfigChange {
   readonly name: string
   /** The value to set, append or subtract. Null if the operation is `delete`. */
   readonly value: string | null
+  /** Whether a value that the resource has stays. Apache Kafka ignores this. */
+  readonly keepsChosen?: boolean
 }
 
 /**
@@ -150,10 +152,11 @@ export async function alterConfigs(
       {
         resourceType: AdminResourceType[resource.type],
         resourceName: resource.name,
-        configs: changes.map(({ name, operation, value }) => ({
+        configs: changes.map(({ name, operation, value, keepsChosen = false }) => ({
           name,
           configOperation: operations[operation],
           value,
+          keepsChosen,
         })),
       },
     ],
