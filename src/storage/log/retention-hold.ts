@@ -27,7 +27,7 @@ export function isHeld({ waitsForSubscribers, finishedRetentionMs }: LogSettings
   return waitsForSubscribers || finishedRetentionMs !== undefined
 }
 
-/** Returns the new start of a log, within its hold. `findStart` applies Kafka's rules with the given limits. */
+/** Returns the new start of a log, within its hold. `findStart` applies Kafka's rules to some limits. */
 export async function findHeldStart(
   log: PartitionLog,
   findStart: (limits: RetentionLimits) => Promise<number>,
