@@ -39,7 +39,7 @@ const SKIPPED: readonly { odd: RegExp; reason: string }[] = [
     reason: 'Apache Kafka takes seconds to refuse an unknown operation; one is enough',
   },
   {
-    odd: /\b(leaderEpochs|includeGaps|includeServiceLogs|isConfirmed|allowEmpty|includeOwnApis|fetchesElsewhere|stateBatches|knownTopicIds|passwordGuesses)\b/,
+    odd: /\b(leaderEpochs|includeGaps|includeServiceLogs|isConfirmed|allowEmpty|includeOwnApis|fetchesElsewhere|stateBatches|knownTopicIds|passwordGuesses|createsOwnTopics|addsJobs|keepsChosen)\b/,
     reason: 'only Loggerhead has this field',
   },
   { odd: /timeoutMs = [12]$|^ShareFetch v\d+ maxBytes = -/, reason: 'the result depends on chance' },

@@ -70,7 +70,8 @@ export class WorkerWorkload implements Crew {
     this.stage = stage
     this.group = name
     this.topic = name
-    this.letterTopic = `dlq.${name}`
+    // Letters must wait for this topic if it is late, and the broker would create `dlq.GROUP` itself.
+    this.letterTopic = `dlq.${name}-letters`
     this.history = emptyHistory(DELIVERY_LIMIT, stage.random.below(2) === 0 ? 'earliest' : 'latest')
     this.#actors = new Actors(stage, this.history.errors)
   }
