@@ -221,3 +221,11 @@ describe('a partition', () => {
     expect(syncsOf({ 'loggerhead.dev': true }, { 'flush.messages': '1' })).toEqual([1, Infinity, false])
   })
 })
+
+test("a queue's own retention.ms replaces that of the broker for its finished jobs too", () => {
+  const topic = { 'retention.ms': '2592000000', 'loggerhead.finished.retention.ms': '-2' }
+  expect(settingsOf({}, topic).log).toMatchObject({
+    retentionMs: 2_592_000_000,
+    finishedRetentionMs: undefined,
+  })
+})

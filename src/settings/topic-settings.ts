@@ -255,6 +255,8 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
 
 function finishedRetentionOf(settings: SettingsReader, overrides: TopicOverrides): number | undefined {
   const own = finishedRetention.parse(overrides.get(FINISHED_RETENTION) ?? '-1')!.value
+  // Whoever gives a queue a longer `retention.ms` expects its finished jobs to stay that long.
+  if (own === BROKER_RETENTION && Number(overrides.get('retention.ms')) >= 0) return undefined
   const ms = own === BROKER_RETENTION ? topicSettingsReader(settings, new Map())('retention.ms') : own
   return ms >= 0 && ms < Infinity ? ms : undefined
 }
