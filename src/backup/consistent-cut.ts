@@ -90,10 +90,15 @@ function keyOf({ topicId, partition }: ReplicaCheckpoint): string {
   return replicaKey(topicId.toString('base64url'), partition)
 }
 
-/** A compaction that began before the log was pinned may still run, and a blob log rewrites any segment. */
-function rewrittenEndOf(log: PartitionLog): number {
-  if (log.damage || guardedOf(log)) return log.endOffset
-  return log.isCleaning ? log.segments.at(-1)!.baseOffset : log.cleanedTo
+/**
+ * A compaction that began before the log was pinned may still run, and a blob log rewrites any segment. A log
+ * that is not compacted has only lost records below its start, whatever has followed them.
+ */
+export function rewrittenEndOf(log: PartitionLog): number {
+  const guarded = guardedOf(log)?.at(-1)
+  if (log.damage || (guarded !== undefined && log.settings.isCompacted)) return log.endOffset
+  if (log.isCleaning) return log.segments.at(-1)!.baseOffset
+  return guarded === undefined ? log.cleanedTo : (log.findSegment(guarded)!.endOffset ?? log.endOffset)
 }
 
 /** Reads the metadata and the committed ends of this broker's logs, in one step. */
