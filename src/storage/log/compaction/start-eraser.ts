@@ -43,7 +43,8 @@ export class StartEraser {
   }
 
   async #erase(segment: LogSegment, rewriter: SegmentRewriter): Promise<CleaningResult> {
-    const { startOffset, decompressor } = this.#log
+    // A crash could undo a later move of the start, and leave this replica without records that others have.
+    const { durableStart: startOffset, decompressor } = this.#log
     const result = { cleanedTo: startOffset, bytesBefore: 0, bytesAfter: 0 }
     if (segment.isDeleted) return result
     const keep = (buffer: Buffer, at: number) => dropRecordsBelow(startOffset, buffer, at, decompressor)
