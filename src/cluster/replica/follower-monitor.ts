@@ -31,8 +31,8 @@ export interface FollowerState {
 
 export class FollowerMonitor {
   readonly #watched = new Map<ReplicaId, Watched>()
-  /** The committed end and the log start that each follower was told. */
-  readonly #told = new Map<ReplicaId, { end: number; start: number }>()
+  /** The committed end, the log start, and the end on all replicas that each follower was told. */
+  readonly #told = new Map<ReplicaId, { end: number; start: number; heldByAllEnd: number }>()
 
   /** Followers that have not answered since their broker has come back. */
   readonly #unheard = new Set<ReplicaId>()
@@ -70,10 +70,10 @@ export class FollowerMonitor {
   /**
    * Notes that a follower is being told what is committed and deleted. Returns false if it was told before.
    */
-  tell(id: ReplicaId, end: number, start: number): boolean {
+  tell(id: ReplicaId, end: number, start: number, heldByAllEnd = 0): boolean {
     const told = this.#told.get(id)
-    if (told && told.end >= end && told.start >= start) return false
-    this.#told.set(id, { end, start })
+    if (told && told.end >= end && told.start >= start && told.heldByAllEnd >= heldByAllEnd) return false
+    this.#told.set(id, { end, start, heldByAllEnd })
     return true
   }
 

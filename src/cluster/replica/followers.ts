@@ -158,7 +158,8 @@ export class Followers {
   nudge(now: number, patienceMs: number): boolean {
     const { followers } = this.#group
     if (followers.size === 0) return false
-    let isBusy = this.tellCommitted()
+    // The followers of an idle log would keep its last tombstones, unless they hear that all have them.
+    let isBusy = this.tellCommitted(this.#log.settings.isCompacted ? this.#group.heldByAllEnd : 0)
     // The followers may hold what the leader still writes. It is committed later, and they must hear of it.
     if (this.#group.committedEnd < this.#log.endOffset) isBusy = true
     for (const [id, progress] of followers) {
@@ -209,10 +210,11 @@ export class Followers {
    * Tells the followers what is committed and deleted, and returns whether some did not know it yet. A
    * follower whose log is still being compared hears of it afterwards.
    */
-  tellCommitted(): boolean {
+  tellCommitted(heldByAllEnd = 0): boolean {
     let isNews = false
     for (const [id, { isProbing, nextOffset }] of this.#group.followers) {
-      if (isProbing || !this.#watch.tell(id, this.#group.committedEnd, this.#log.startOffset)) continue
+      if (isProbing || !this.#watch.tell(id, this.#group.committedEnd, this.#log.startOffset, heldByAllEnd))
+        continue
       isNews = true
       this.#options.step(() => this.#group.appendTo(id, nextOffset))
     }
