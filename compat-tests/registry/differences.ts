@@ -68,9 +68,12 @@ const DIFFERENT_SUBJECTS = /"subject":"(?:ruled|overwritten)"/
  * Returns the records that both registries must write. Each has NOOP records of its own. The order and the
  * number of the others may differ: if a soft-deleted schema comes back, Loggerhead writes its new version
  * before the tombstone of the old one, so that the id always has a version. It also repeats no tombstone.
+ * Only Loggerhead writes a tombstone for the soft delete of a subject that is gone for good.
  */
 export function comparableRecords(records: readonly StoredRecord[]): { written: string[]; kept: string[] } {
-  const shared = records.filter(([key]) => !key.includes('"NOOP"') && !DIFFERENT_SUBJECTS.test(key))
+  const isOwn = ([key, value]: StoredRecord) =>
+    key.includes('"NOOP"') || (key.includes('"DELETE_SUBJECT"') && value === null)
+  const shared = records.filter(record => !isOwn(record) && !DIFFERENT_SUBJECTS.test(record[0]))
   const lines = (some: readonly StoredRecord[]) => [...new Set(some.map(record => record.join(' ')))].sort()
   return { written: lines(shared), kept: lines(compacted(shared)) }
 }

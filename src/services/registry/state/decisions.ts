@@ -118,7 +118,7 @@ function deleteVersion(
   const isLast = state.versionsOf(subject).length === 1
   return {
     records: isPermanent
-      ? removal(state, [version], isLast ? settingsOf(state, subject) : [])
+      ? removal(state, [version], isLast ? keysOf(state, subject) : [])
       : [registryRecords.schema(subject, version.version, id, definition, true)],
     response: version.version,
   }
@@ -152,7 +152,7 @@ async function deleteSubject(
       )
   }
   const response = versions.map(({ version }) => version)
-  if (isPermanent) return { records: removal(state, all.toReversed(), settingsOf(state, subject)), response }
+  if (isPermanent) return { records: removal(state, all.toReversed(), keysOf(state, subject)), response }
   // Compaction keeps only the last of these records. So it must also cover what an earlier one has deleted.
   const last = all.findLast(({ deletion }) => deletion !== 'version')!
   return { records: [registryRecords.deleteSubject(subject, last.version)], response }
@@ -185,11 +185,12 @@ function* removal(
   for (const key of more) yield* state.tombstonesOf(key)
 }
 
-/** Returns the keys of the mode and the config that a subject has. */
-function settingsOf({ modes, configs }: RegistryState, subject: string): RegistryKey[] {
+/** Returns the other keys that go with a subject. Its soft delete would keep its name in the log for good. */
+function keysOf({ modes, configs }: RegistryState, subject: string): RegistryKey[] {
   return [
     ...(modes.has(subject) ? [{ keytype: 'MODE', subject } as const] : []),
     ...(configs.has(subject) ? [{ keytype: 'CONFIG', subject } as const] : []),
+    { keytype: 'DELETE_SUBJECT', subject },
   ]
 }
 
