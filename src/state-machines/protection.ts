@@ -42,6 +42,7 @@ export class TopicProtection {
     return {
       log: {
         ...log,
+        hasDeadline: true,
         ...(topic?.tailBytesMax !== undefined && { tailBytesMax: topic.tailBytesMax }),
         ...(topic?.isBlobLog && { isIndexed: true }),
         ...(topic?.clients === 'administrators' && { isBackground: true }),

@@ -5,7 +5,7 @@
  */
 import { globSync, readFileSync, statSync } from 'node:fs'
 import { cp, mkdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { createBroker, createCluster } from '../../index.ts'
@@ -234,8 +234,7 @@ describe('with more brokers than replicas', () => {
     for (const id of [1, 2]) {
       const records = [0, 1].map(partition => ({ key: 'a', value: `before ${id}`, partition }))
       await cluster.produce('fruit', records)
-      // A broker releases its logs a moment after the previous backup has ended.
-      await vi.waitFor(() => cluster.compact('fruit'), { timeout: 15_000 })
+      await cluster.compact('fruit')
       await succeed(`backup ${folder}/monday/${id} --data ${folder}/old/${id}`)
     }
     const line = `restore ${folder}/monday --data ${folder}/new --nodes 2`

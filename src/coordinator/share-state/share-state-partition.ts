@@ -5,9 +5,11 @@
  * store. So the store is all the state there is. Requests for different share partitions share an append.
  *
  * The topic is not compacted, because updates are differences with equal keys. Instead, this class writes a
- * snapshot of every share partition when the log has grown, and then deletes the log before them.
+ * snapshot of every share partition when the log has grown, and then deletes the log before them. It
+ * also does so in the erasure period after a deletion, so that a group's name leaves a log that hardly grows.
  */
 import { KafkaError } from '../../protocol/errors.ts'
+import { ErasurePeriods } from '../../storage/erasure-periods.ts'
 import { applyLog } from '../apply-log.ts'
 import type { DeadlineEntry } from '../deadline-queue.ts'
 import type { StateBatches } from '../delivery/state-batches.ts'
@@ -53,6 +55,9 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
   #lastCreated = 0
   /** The number of share partitions at the last sweep. */
   #states = 0
+  readonly #periods: ErasurePeriods
+  /** The end of the log after the last deletion. An earlier coordinator may have deleted anything. */
+  #deletedEnd: number
   #isDropped = false
 
   private constructor(context: PartitionContext, world: ShareStateWorld, store: ShareStateStore) {
@@ -60,6 +65,8 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
     this.#world = world
     this.#store = store
     this.#writer = new RecordWriter(context, store)
+    this.#periods = new ErasurePeriods(context.clock.mono())
+    this.#deletedEnd = context.log.endOffset
     this.wakeAt = context.clock.mono() + SWEEP_MS
     context.deadlines.watch(this)
   }
@@ -131,6 +138,7 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
     return this.#inOrder(key, async stored => {
       if (!stored) return await this.#confirm({})
       await this.#writer.appendUnlimited([snapshotRecord(key, null)])
+      this.#deletedEnd = this.#context.log.endOffset
       return {}
     })
   }
@@ -164,22 +172,25 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
     this.#store.state.end()
   }
 
-  /** Deletes the states of deleted topics. If the log is long, replaces it with snapshots. */
+  /** Deletes the states of deleted topics. If it is time, replaces the log with snapshots. */
   async #sweep(): Promise<void> {
-    const { log } = this.#context
+    const { log, clock } = this.#context
+    const isNewPeriod = this.#periods.beginIfDue(clock.mono())
     const { startOffset, endOffset } = log
     const isLong = endOffset - startOffset > Math.max(RECORDS_MIN, RECORDS_PER_STATE * this.#states)
-    if (!isLong && !this.hasLostTopic) return
+    const hasDeleted = this.#deletedEnd > startOffset && endOffset - startOffset > this.#states
+    const isCut = isLong || (isNewPeriod && hasDeleted)
+    if (!isCut && !this.hasLostTopic) return
     // The end of the log may be ahead of the store, whose keys must include all states below the cut.
     const cut = this.#store.state.applied ?? startOffset
     let states = 0
     for await (const keys of this.#store.keys()) {
-      await Promise.all(keys.map(key => this.#tend(key, isLong ? cut : 0)))
+      await Promise.all(keys.map(key => this.#tend(key, isCut ? cut : 0)))
       states += keys.length
     }
     this.#states = states
     this.hasLostTopic = false
-    if (isLong) await log.deleteBefore?.(cut)
+    if (isCut) await log.deleteBefore?.(cut)
   }
 
   /** Deletes a state whose topic is gone. Otherwise makes sure that it needs no record below `cut`. */

@@ -17,6 +17,7 @@ import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'
+import { StartEraser } from '../log/compaction/start-eraser.ts'
 
 const SECRET = 'the-secret'
 const COMPACTED = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
@@ -180,6 +181,53 @@ describe('the journal', () => {
   })
 })
 
+describe('a compacted log with a deadline', () => {
+  async function openWithTombstone(floorOf = () => Infinity) {
+    const one = await openOneLog({ ...COMPACTED, hasDeadline: true })
+    const cleaner = cleanerOf(one, { floorOf })
+    for (const value of ['v', null]) await append(one, [{ key: SECRET, value }])
+    const passHours = async (hours: number) => {
+      for (let i = 0; i < hours; i++) {
+        while (await cleaner.run());
+        one.clock.freeze(59 * MINUTE)
+        await passMinute(one)
+      }
+    }
+    return { one, passHours }
+  }
+
+  test('leaves its newest segment for a period, and is rewritten twice for a deletion', async () => {
+    const { one, passHours } = await openWithTombstone()
+    await passHours(7)
+    expect([one.log.segments.length, one.log.cleanedTo]).toEqual([2, 0])
+    await passHours(1)
+    expect(await linesIn(one)).toHaveLength(1)
+    await passHours(100)
+    expect([await secretsIn(one), one.log.replacements]).toEqual([[], 2])
+  })
+
+  test('is not rewritten for a tombstone that a replica lacks', async () => {
+    let floor = 1
+    const { one, passHours } = await openWithTombstone(() => floor)
+    await passHours(60)
+    expect(one.log.replacements).toBe(1)
+    floor = 2
+    await passHours(1)
+    expect(await secretsIn(one)).toEqual([])
+  })
+
+  test('loses a tombstone that an earlier run has left', async () => {
+    const { one, passHours } = await openWithTombstone()
+    await passHours(8)
+    const cleaner = cleanerOf(one)
+    for (let i = 0; i < 3; i++) {
+      await cleaner.run()
+      one.clock.freeze(13 * 60 * MINUTE)
+    }
+    expect(await linesIn(one)).toEqual([])
+  })
+})
+
 describe('a segment in which the log starts', () => {
   async function passWait(one: OneLog, cleaner = cleanerOf(one)): Promise<void> {
     await cleaner.run()
@@ -209,6 +257,22 @@ describe('a segment in which the log starts', () => {
     expect(await linesIn(again)).toEqual(['2 c=kept', '3 d=kept', '4 e=new'])
     await passWait(again)
     expect(again.log.replacements).toBe(0)
+  })
+
+  test('keeps the records below a start that is not durable yet', async () => {
+    const one = await openWithSecrets()
+    const eraser = new StartEraser(one.log, one.clock)
+    await eraser.prepare()
+    one.clock.freeze(5 * MINUTE)
+    const erase = await eraser.prepare()
+    await one.directory.checkpoint()
+    one.disk.fail({ on: 'write', path: '.journal', wait: () => new Promise(() => {}) })
+    void one.log.moveStart(3)
+    await erase!(one.directory.environment, { pause: () => undefined, isStopped: () => false })
+    expect(await linesIn(await openOneLog({}, { disk: one.disk.afterCrash() }))).toEqual([
+      '2 c=kept',
+      '3 d=kept',
+    ])
   })
 
   test('is rewritten only once in five minutes, however often the start moves', async () => {

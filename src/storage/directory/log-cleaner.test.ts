@@ -539,3 +539,16 @@ test('a log is still compacted after retention has removed a segment during the 
   await cleaner.run()
   expect(cleaner.counters.uncleanable).toBe(0)
 })
+
+test('a compaction on request waits until the log has been copied, and lets other rounds go on', async () => {
+  const one = await openOneLog({ isCompacted: true, isDeleted: false })
+  for (const value of ['1', '2']) await append(one, [{ key: 'a', value }])
+  await one.log.rollEarly()
+  const cleaner = cleanerOf(one)
+  one.log.pin()
+  const cleaning = cleaner.cleanNow(one.log, { endOffset: 2, floor: 2 })
+  expect(await cleaner.run()).toBe(false)
+  one.log.unpin()
+  await cleaning
+  expect(linesOf(await readAll(one.log))).toEqual(['1 a=2'])
+})

@@ -10,6 +10,7 @@
  * - Other logs also lose the records below their start that share a segment with later ones.
  * - Later rounds pass over a segment in which a round has found damage. If a log cannot be cleaned even then,
  *   the cleaner logs this once, and skips the log until it is repaired, or until the next start.
+ * - A log with the broker's own state is also compacted when its `CompactionDeadline` says so.
  * - On a full disk, a compacted log does not wait for its dirty ratio, nor for the end of its active segment.
  * - The cleaner works for `SLICE_MS` milliseconds at a time, and then rests twice as long. It therefore never
  *   takes more than a third of the event loop's time, except in `cleanNow`, for which a test waits.
@@ -21,8 +22,8 @@ import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, isControl, maxTimestampOf } from '../../protocol/record-batch.ts'
+import { isPastDeleteHorizon, type KeptTombstones } from '../log/compaction/cleaner-batch.ts'
 import { type CleaningOptions, type CleaningResult, cleanLog } from '../log/compaction/cleaner-run.ts'
 import {
   type CleaningPlan,
@@ -30,6 +31,7 @@ import {
   pickDirtiest,
   planCleaning,
 } from '../log/compaction/compaction.ts'
+import { CompactionDeadline } from '../log/compaction/compaction-deadline.ts'
 import { OffsetMap } from '../log/compaction/offset-map.ts'
 import { CleaningStoppedError, NoRoomError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
 import { StartEraser } from '../log/compaction/start-eraser.ts'
@@ -115,6 +117,7 @@ export class LogCleaner {
   /** The collectors of the logs with `isIndexed`, by the name of the log's folder. */
   readonly collectors = new Map<string, LogCollector>()
   readonly #startErasers = new WeakMap<PartitionLog, StartEraser>()
+  readonly #deadlines = new WeakMap<PartitionLog, CompactionDeadline>()
   readonly #uncleanable = new WeakSet<PartitionLog>()
   /** How far the rounds have come in a log whose `cleanedTo` waits at a damaged segment. */
   readonly #pastDamage = new WeakMap<PartitionLog, number>()
@@ -172,9 +175,13 @@ export class LogCleaner {
   /**
    * Compacts the closed segments of a log without rests, whatever its dirty ratio, and also removes the
    * tombstones that are due. It ends at `endOffset`, which must not be above the last stable offset, or at
-   * the first batch that is too young. `floor` takes the place of `floorOf`. Rejects if that is impossible.
+   * the first batch that is too young. `floor` takes the place of `floorOf`. Waits while the log is being
+   * copied, and rejects if it cannot be compacted.
    */
-  cleanNow(log: PartitionLog, { endOffset, floor }: { endOffset: number; floor: number }): Promise<void> {
+  async cleanNow(
+    log: PartitionLog,
+    { endOffset, floor }: { endOffset: number; floor: number },
+  ): Promise<void> {
     const { directories, clock, time } = this.#options
     const { minCompactionLagMs } = log.settings
     const isYoung = (buffer: Buffer, at: number) =>
@@ -184,12 +191,11 @@ export class LogCleaner {
     const endsBefore = (buffer: Buffer, at: number) =>
       baseOffsetOf(buffer, at) >= endOffset || isYoung(buffer, at)
     const work = new SchedulingGroup(clock, 'background')
-    return this.#rounds.run(async () => {
+    const cleanUnlessPinned = async () => {
       // The last round finds no new keys. With `delete.retention.ms` of 0, it still removes tombstones.
       for (let before = -1; log.cleanedTo > before && log.segments.length > 1;) {
         before = log.cleanedTo
         log.requireUsable()
-        if (log.isPinned) throw new Error(`${log.folder} cannot be compacted while it is being copied`)
         const directory = directories.find(({ root }) => root === log.root)!
         const plan = {
           dirtyFrom: Math.max(log.startOffset, log.cleanedTo),
@@ -208,7 +214,10 @@ export class LogCleaner {
           ),
         )
       }
-    })
+      return !log.isPinned
+    }
+    do await log.whenUnpinned()
+    while (!(await this.#rounds.run(cleanUnlessPinned)))
   }
 
   async close(): Promise<void> {
@@ -230,9 +239,9 @@ export class LogCleaner {
         const collector = this.#collectorOf(log)
         if (collector && (await this.#collect({ log, directory }, collector))) hasCollected = true
         const isFull = this.#options.isFull?.(directory.root) ?? false
-        if (isFull) await this.#rollIfDue(log).catch(error => this.#report(log, directory, error))
+        await this.#rollIfDue(log, isFull).catch(error => this.#report(log, directory, error))
         const plan = await this.#planFor(log, now).catch(error => this.#report(log, directory, error))
-        if (plan && (isFull ? plan.dirtyBytes > 0 : isDueForCleaning(plan, log.settings)))
+        if (plan && (isFull ? plan.dirtyBytes > 0 : this.#isDue(log, plan)))
           due.push({ ...plan, log, directory })
         await this.#pause(0)
       }
@@ -244,6 +253,18 @@ export class LogCleaner {
     )
   }
 
+  #isDue(log: PartitionLog, plan: CleaningPlan): boolean {
+    const { settings } = log
+    const ages = { ageOf: this.#options.time.ageOf, deleteRetentionMs: settings.deleteRetentionMs }
+    const mayRemove = ({ lastOffset, horizonMs }: KeptTombstones) =>
+      !this.#pastDamage.has(log) && lastOffset < this.#floorOf(log) && isPastDeleteHorizon(horizonMs, ages)
+    return isDueForCleaning(plan, settings) || (this.#deadlines.get(log)?.isDue(plan, mayRemove) ?? false)
+  }
+
+  #floorOf(log: PartitionLog): number {
+    return this.#options.floorOf?.(log) ?? log.committedEnd
+  }
+
   async #compact(
     log: PartitionLog,
     environment: LogEnvironment,
@@ -251,6 +272,7 @@ export class LogCleaner {
   ): Promise<CleaningResult> {
     const { clock, time } = this.#options
     const repaired = log.damagedSegments.whenRepaired()
+    let first: KeptTombstones | undefined
     const cleaned = await cleanLog(log, environment, {
       ...options,
       keys: new OffsetMap(this.keyBytesMax),
@@ -258,7 +280,11 @@ export class LogCleaner {
       // the error when it computes the age of a timestamp.
       nowMs: clock.wall(),
       ageOf: time.ageOf,
+      onKept: tombstones => {
+        if (!first || tombstones.horizonMs < first.horizonMs) first = tombstones
+      },
     })
+    this.#deadlines.get(log)?.recordCompaction(first, cleaned.cleanedTo >= options.plan.dirtyTo)
     if (repaired) {
       this.#pastDamage.set(log, cleaned.cleanedTo)
       void repaired.then(() => this.#pastDamage.delete(log))
@@ -266,12 +292,14 @@ export class LogCleaner {
     return cleaned
   }
 
-  /** Producers are refused, so the active segment would never end, and its tombstones never take effect. */
-  async #rollIfDue(log: PartitionLog): Promise<void> {
-    const { isCompacted, isIndexed, tier } = log.settings
+  async #rollIfDue(log: PartitionLog, isFull: boolean): Promise<void> {
+    const { isCompacted, isIndexed, hasDeadline, tier } = log.settings
     const now = this.#options.clock.mono()
     if (!isCompacted || isIndexed || tier || !this.#isCleanable(log) || log.replacing) return
-    if (log.active!.sizeBytes === 0 || log.committedEnd < log.endOffset) return
+    if (hasDeadline)
+      await this.#deadlines.getOrInsertComputed(log, () => new CompactionDeadline(log, now)).advance(now)
+    // A full disk refuses producers, so the active segment would never end, nor its tombstones take effect.
+    if (!isFull || log.active!.sizeBytes === 0 || log.committedEnd < log.endOffset) return
     if (log.sizeBytes < URGENT_BYTES_MIN || now < (this.#rolledAt.get(log) ?? -Infinity) + URGENT_ROLL_MS)
       return
     this.#rolledAt.set(log, now)
@@ -282,7 +310,7 @@ export class LogCleaner {
     const { isIndexed, isBackground, tier } = log.settings
     if (isIndexed) return this.collectors.get(log.folder)
     // These move their start because the bucket, or a later part of the log, has the same data.
-    if (tier || isBackground || log.topic === SHARE_STATE_TOPIC || log.startOffset === 0) return undefined
+    if (tier || isBackground || log.startOffset === 0) return undefined
     return this.#startErasers.getOrInsertComputed(log, () => new StartEraser(log, this.#options.clock))
   }
 
@@ -342,11 +370,12 @@ export class LogCleaner {
         firstTimestamp: needsFirstTimes && isWhole ? await this.#firstTimestampOf(log, segment) : -1,
       })
     }
+    const deadline = this.#options.isFull?.(log.root) ? undefined : this.#deadlines.get(log)
     return planCleaning(
       {
         startOffset: log.startOffset,
         cleanedTo: this.#pastDamage.get(log) ?? log.cleanedTo,
-        untouchableFrom: untouchableFrom(log),
+        untouchableFrom: Math.min(untouchableFrom(log), deadline?.heldFrom ?? Infinity),
         segments,
         settings,
       },
@@ -369,7 +398,7 @@ export class LogCleaner {
    * batches at the positions that they had before the compaction.
    */
   async #clean({ log, directory }: Place, collect: CollectGarbage): Promise<void> {
-    const { floorOf = one => one.committedEnd, logger, clock } = this.#options
+    const { logger, clock } = this.#options
     if (log.isClosed || log.isPinned || this.#isClosed) return
     log.isCleaning = true
     using cleanup = new DisposableStack()
@@ -383,7 +412,7 @@ export class LogCleaner {
     })
     this.#cleanedIn.add(directory)
     const cleaned = await collect(directory.environment, {
-      floor: floorOf(log),
+      floor: this.#floorOf(log),
       pause: bytes => this.#pause(bytes),
       isStopped: () => this.#isClosed,
     })

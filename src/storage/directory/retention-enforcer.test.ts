@@ -181,3 +181,15 @@ test('removes an expired active segment whose records were deleted before', asyn
   await keeperOf(one).run()
   expect((await segmentFiles(one.disk)).filter(name => name.endsWith('.log'))).toEqual(['4.log'])
 })
+
+test('a round for one log waits until that log has been copied', async () => {
+  const one = await openHourly({ retentionMs: HOUR, fileDeleteDelayMs: 0 })
+  one.clock.freeze(2 * HOUR)
+  one.log.pin()
+  const round = keeperOf(one).runOn(one.log)
+  await one.clock.settle()
+  expect(one.log.startOffset).toBe(0)
+  one.log.unpin()
+  await round
+  expect(one.log.startOffset).toBe(4)
+})

@@ -86,9 +86,9 @@ export class RetentionEnforcer {
     return this.#begin(urgent)
   }
 
-  /** Runs a round for one log, after the round that is in progress. */
+  /** Runs a round for one log, after the round that is in progress, and after the log has been copied. */
   async runOn(log: PartitionLog): Promise<void> {
-    while (this.#running) await this.#running
+    while (this.#running || log.isPinned) await (this.#running ?? log.whenUnpinned())
     return this.#begin(false, log)
   }
 

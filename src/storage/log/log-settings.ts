@@ -29,6 +29,8 @@ export interface LogSettings {
   isIndexed?: boolean
   /** Set for the log of a service. No Kafka client waits for its records. */
   isBackground?: boolean
+  /** Set for a log with the broker's own state. If it is compacted, it has a `CompactionDeadline`. */
+  hasDeadline?: boolean
   isDeleted: boolean
   minCompactionLagMs: number
   maxCompactionLagMs: number

@@ -111,6 +111,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   #isClosed = false
   #isDirty = false
   #pins = 0
+  #unpinned: PromiseWithResolvers<void> | undefined
   #restart: string | undefined
   #rewinds = 0
   #hasFolder: boolean
@@ -638,7 +639,16 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   unpin(): void {
-    this.#pins--
+    if (--this.#pins > 0) return
+    this.#unpinned?.resolve()
+    this.#unpinned = undefined
+  }
+
+  async whenUnpinned(): Promise<void> {
+    while (this.isPinned) {
+      this.#unpinned ??= Promise.withResolvers()
+      await this.#unpinned.promise
+    }
   }
 
   /** Makes the next checkpoint include this log. */

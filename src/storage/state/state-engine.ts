@@ -6,12 +6,14 @@
  * a new engine.
  *
  * Once a minute, the state is made durable. This shortens the start after a crash, and tells compaction which
- * tombstones are no longer needed.
+ * tombstones are no longer needed. Once in each erasure period, an engine that has changed rewrites its files
+ * without what was deleted.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import { CorruptionError, hasCode } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { EngineStats, KeyValueEngine } from '../engine.ts'
+import { ErasurePeriods } from '../erasure-periods.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
 import {
   isSameStateLocation,
@@ -67,10 +69,14 @@ export class StateEngine {
   #engine: KeyValueEngine | undefined
   #timer: Timer | undefined
   #syncing: Promise<void> | undefined
+  readonly #periods: ErasurePeriods
+  /** The engine's `writtenBytes` when its last erasure began. Its files may have anything at first. */
+  #erasedAtBytes: number | undefined
   #isClosed = false
 
   constructor(options: StateEngineOptions) {
     this.#options = options
+    this.#periods = new ErasurePeriods(options.clock.mono())
   }
 
   /** The engine, to look at it. Undefined while it is not open. */
@@ -161,6 +167,7 @@ export class StateEngine {
       throw error
     }
     this.#engine = engine
+    this.#erasedAtBytes = undefined
     return engine
   }
 
@@ -199,11 +206,24 @@ export class StateEngine {
         this.#timer = undefined
         this.#syncing = this.#sync().finally(() => {
           this.#syncing = undefined
-          if (this.#users.size > 0) this.#syncLater()
+          this.#eraseIfDue()
+          if (this.#engine) this.#syncLater()
         })
       },
       'state-sync',
     )
+  }
+
+  #eraseIfDue(): void {
+    const engine = this.#engine
+    if (!engine || this.#isClosed || !this.#periods.beginIfDue(this.#options.clock.mono())) return
+    const { writtenBytes } = engine.stats()
+    if (writtenBytes === this.#erasedAtBytes) return
+    this.#erasedAtBytes = writtenBytes
+    engine.erase?.().catch(error => {
+      this.#erasedAtBytes = undefined
+      if (!hasCode(error, 'ENOSPC')) this.#discard(engine, error)
+    })
   }
 
   async #sync(): Promise<void> {

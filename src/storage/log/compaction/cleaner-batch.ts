@@ -83,6 +83,13 @@ export interface CleaningRules {
    * that a checkpoint records as such.
    */
   markersTo: number
+  onKept?: (tombstones: KeptTombstones) => void
+}
+
+/** The tombstones that stay in a batch. */
+export interface KeptTombstones {
+  readonly lastOffset: number
+  readonly horizonMs: number
 }
 
 /**
@@ -103,6 +110,9 @@ export async function cleanBatch(
     await kept.choose(horizonOf(buffer, at), rules)
     if (kept.count === 0) return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
     const horizon = findNewHorizon(buffer, at, kept, rules)
+    const horizonMs = horizon ?? horizonOf(buffer, at)
+    if (kept.hasTombstones && horizonMs !== undefined)
+      rules.onKept?.({ lastOffset: lastOffsetOf(buffer, at), horizonMs })
     if (kept.count === recordCountOf(buffer, at) && horizon === undefined) return whole
     return rebuild(buffer, at, kept, horizon)
   })

@@ -25,7 +25,7 @@ import { type CleaningPlan, groupSegments } from './compaction.ts'
 import { addToOffsetMap, type OffsetMap } from './offset-map.ts'
 import { type RewriteOptions, SegmentRewriter } from './segment-rewriter.ts'
 
-export interface CleaningOptions extends RewriteOptions {
+export interface CleaningOptions extends RewriteOptions, Pick<CleaningRules, 'onKept'> {
   plan: Pick<CleaningPlan, 'dirtyFrom' | 'dirtyTo'>
   keys: OffsetMap
   /**
@@ -142,12 +142,12 @@ class CleaningRound {
   }
 
   #rules(transactions: CleanerTransactions, floor: number): CleaningRules {
-    const { keys, nowMs, ageOf } = this.#options
+    const { keys, nowMs, ageOf, onKept = () => {} } = this.#options
     const { committedEnd, settings, cleanedTo: markersTo } = this.#log
     const entries = this.#log.producers.entriesAt(committedEnd)
     const producers = new Map(entries.map(entry => [entry.producerId, entry]))
     const { decompressor } = this.#environment
     const limits = { decompressor, floor, markersTo, deleteRetentionMs: settings.deleteRetentionMs }
-    return { keys, nowMs, ageOf, producers, transactions, ...limits }
+    return { keys, nowMs, ageOf, onKept, producers, transactions, ...limits }
   }
 }

@@ -24,9 +24,13 @@ export class ErasureSchedule {
       const since = this.#since.getOrInsert(segment, nowMono)
       if (!oldest || since < oldest.since) oldest = { segment, since }
     }
-    return oldest && nowMono >= Math.max(oldest.since + WAIT_MS, this.#restsUntil)
+    return oldest && nowMono >= oldest.since + WAIT_MS && !this.isResting(nowMono)
       ? oldest.segment
       : undefined
+  }
+
+  isResting(nowMono: number): boolean {
+    return nowMono < this.#restsUntil
   }
 
   /** Ends the turn of a segment. If it stays and needs another one, it waits again. */
