@@ -4,6 +4,7 @@
  * keeps all offsets, so it changes no pointer.
  *
  * A segment with deleted data is rewritten even if that frees little, when the `ErasureSchedule` allows it.
+ * Other dead records, and tombstones, wait for a `BlobSweep`.
  *
  * Invariants:
  * - The snapshot is synced. So after a crash, the index points at no removed record either.
@@ -18,7 +19,7 @@ import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { readRecords } from '../protocol/record.ts'
-import { batchBytesOf, isControl } from '../protocol/record-batch.ts'
+import { batchBytesOf, isControl, recordCountOf } from '../protocol/record-batch.ts'
 import type { CollectGarbage, LogCleaner, LogCollector } from '../storage/directory/log-cleaner.ts'
 import { retainRecords } from '../storage/log/compaction/cleaner-batch.ts'
 import type { CleaningResult } from '../storage/log/compaction/cleaner-run.ts'
@@ -34,6 +35,7 @@ import type { LogSegment } from '../storage/log/log-segment.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { findSegmentAt } from '../storage/log/segment-search.ts'
 import { type BlobIndex, type IndexView, liveBytesOf } from './blob-index.ts'
+import { BlobSweep, type SweepStep } from './blob-sweep.ts'
 import type { BlobDiskSpace } from './command-runner.ts'
 import { type GarbagePlan, isWorthRewriting, planCollection } from './garbage-plan.ts'
 import type { LiveBytes } from './live-bytes.ts'
@@ -93,6 +95,12 @@ interface Residue {
 /** Lets a piece look wholly dead, so that a rewrite weighs it. */
 const UNWEIGHED: Residue = { bytes: 0, tombstoneBytes: 0, countedFrom: Infinity, liveShare: 0 }
 
+/** The work of a turn that does not depend on how much space it frees. */
+interface Erasures {
+  readonly erasable: LogSegment | undefined
+  readonly step: SweepStep | undefined
+}
+
 type Weighed = ReturnType<BlobGarbageCollector['weigh']>
 
 export class BlobGarbageCollector implements LogCollector {
@@ -103,6 +111,9 @@ export class BlobGarbageCollector implements LogCollector {
   /** For a segment that may have dead data, the offset of the newest record that has caused this. */
   readonly #deaths = new WeakMap<LogSegment, number>()
   readonly #erasures = new ErasureSchedule()
+  readonly #sweep: BlobSweep
+  /** A long sweep must not hold up the erasure of data. */
+  readonly #sweepRests = new ErasureSchedule()
   #mark: Mark | undefined
   #collecting: Promise<unknown> | undefined
   #timer: Timer | undefined
@@ -114,14 +125,16 @@ export class BlobGarbageCollector implements LogCollector {
   constructor(options: BlobGarbageCollectorOptions) {
     this.#options = options
     this.#changedAt = options.clock.mono()
+    this.#sweep = new BlobSweep(this.#changedAt)
     options.cleaner.collectors.set(options.partition.log.folder, this)
     this.#renewSpare()
     const { partition, index } = options
     // The index does not remember what was deleted before it was opened.
     for (const segment of partition.log.segments) if (segment.sizeBytes > 0) this.#deaths.set(segment, -1)
-    index.onDeadData = (offset, cause) => {
+    index.onDeath = (offset, cause, isData) => {
       const segment = findSegmentAt(partition.log.segments, offset)
-      if (segment) this.#deaths.set(segment, cause)
+      if (segment) this.#sweep.recordDeath(segment, cause)
+      if (segment && isData) this.#deaths.set(segment, cause)
     }
   }
 
@@ -168,7 +181,7 @@ export class BlobGarbageCollector implements LogCollector {
   }
 
   async prepare(log: PartitionLog, untouchableFrom: number): Promise<CollectGarbage | undefined> {
-    const { partition, index, views, room } = this.#options
+    const { partition, index, views, room, clock } = this.#options
     if (log !== partition.log) return undefined
     const isWanted = this.#isSpareWithheld && (room.hasFullPeer() || this.#isNeededToCommit())
     if (!room.isFull() || isWanted) this.#renewSpare()
@@ -177,11 +190,16 @@ export class BlobGarbageCollector implements LogCollector {
       this.#lookSoon()
     }
     const erasable = await this.#findErasable(log)
+    const now = clock.mono()
+    const step =
+      room.isFull() || this.#sweepRests.isResting(now)
+        ? undefined
+        : await this.#sweep.findStep(log, index.applied, now)
     const end = Math.min(untouchableFrom, index.applied)
     const sealed = log.segments.filter(({ endOffset = Infinity }) => endOffset <= end)
     const isDue =
       this.#plan(log, sealed) ??
-      sealed.find(one => one === erasable) ??
+      sealed.find(one => one === erasable || one === step?.segment) ??
       (await this.#findSalvageable(log, sealed))
     if (this.#isClosed) return undefined
     if (!this.#mark && isDue) {
@@ -201,7 +219,7 @@ export class BlobGarbageCollector implements LogCollector {
       const collecting = this.#collect(
         { ...mark, log, rewriter, result },
         Math.min(options.floor, mark.applied),
-        erasable,
+        { erasable, step },
       )
       this.#collecting = collecting.catch(() => {})
       return collecting
@@ -232,7 +250,7 @@ export class BlobGarbageCollector implements LogCollector {
   }
 
   /** `floor` is the offset below which a full pass drops tombstones. */
-  async #collect(round: Round, floor: number, erasable: LogSegment | undefined): Promise<CleaningResult> {
+  async #collect(round: Round, floor: number, { erasable, step }: Erasures): Promise<CleaningResult> {
     const { log, result } = round
     try {
       // A repair may have replaced a segment since the mark.
@@ -243,7 +261,10 @@ export class BlobGarbageCollector implements LogCollector {
         const segments = group.map(({ segment }) => segment)
         await this.#rewriteInRoom(round, segments, plan!.isFullPass ? floor : 0)
       }
-      if (erasable && known.includes(erasable) && !erasable.isDeleted) await this.#erase(round, erasable)
+      const isLeft = (segment: LogSegment) => known.includes(segment) && !segment.isDeleted
+      if (step && isLeft(step.segment) && round.applied >= step.endOffset)
+        await this.#sweepOn(round, step, floor)
+      if (erasable && isLeft(erasable)) await this.#erase(round, erasable)
       const damaged = await this.#findSalvageable(log, known)
       if (damaged) await this.#salvage(round, damaged, floor)
       log.spareBytes = Math.min(
@@ -280,6 +301,26 @@ export class BlobGarbageCollector implements LogCollector {
       else if (this.#deaths.get(segment)! < round.applied) this.#deaths.delete(segment)
     } finally {
       this.#erasures.recordTurn(segment, result.bytesAfter - bytesAfter, this.#options.clock.mono())
+    }
+  }
+
+  async #sweepOn(round: Round, step: SweepStep, floor: number): Promise<void> {
+    const { rewriter, view, result } = round
+    const { segment } = step
+    const { bytesAfter } = result
+    const tombstonesFrom = Math.min(floor, step.endOffset)
+    const sieve = new Sieve(view, tombstonesFrom)
+    try {
+      let hasGarbage = false
+      for await (const { buffer, at } of rewriter.batchesOf(segment)) {
+        const kept = await sieve.keep(buffer, at)
+        hasGarbage = (kept ? recordCountOf(kept, 0) : 0) < recordCountOf(buffer, at)
+        if (hasGarbage) break
+      }
+      if (hasGarbage) await this.#rewriteInRoom(round, [segment], tombstonesFrom)
+      this.#sweep.finishStep(step, hasGarbage || sieve.tombstoneBytes > 0 ? undefined : round.applied)
+    } finally {
+      this.#sweepRests.recordTurn(segment, result.bytesAfter - bytesAfter, this.#options.clock.mono())
     }
   }
 

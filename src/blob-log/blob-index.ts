@@ -80,8 +80,8 @@ export class BlobIndex {
   readonly current: IndexView
   /** Number of times that offsets were missing. Compaction may have removed records there. */
   holes = 0
-  /** Called when the record at `cause` replaces or deletes the data record at `offset`. */
-  onDeadData: (offset: number, cause: number) => void = () => {}
+  /** Called when the record at `cause` replaces or deletes the record at `offset`. */
+  onDeath: (offset: number, cause: number, isData: boolean) => void = () => {}
   /** Shared by the snapshots of one state. Undefined while the engine changes to the next one. */
   #recent: RecentValues | undefined = new Map()
   readonly #options: BlobIndexOptions
@@ -171,7 +171,7 @@ export class BlobIndex {
     const isData = this.#options.isData(record.key)
     if (old) {
       const offset = offsetOf(old)
-      if (isData) this.onDeadData(offset, record.offset)
+      this.onDeath(offset, record.offset, isData)
       count(offset < this.applied ? this.live.startOf(offset) : this.#stretchOf(offset), -sizeOf(old))
     }
     if (record.value === null) {

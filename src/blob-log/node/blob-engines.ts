@@ -1,6 +1,6 @@
 /**
  * The engines with the indexes of blob logs: one in each log directory, in `engine-blobs`. An engine is open
- * while a blob log uses it.
+ * while a blob log uses it. It is deleted with the last blob log, because its files have that log's names.
  */
 
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -36,10 +36,13 @@ export class BlobEngines {
     const { root } = partition.log
     const shared = this.#shared.getOrInsertComputed(root, () => ({ engine: this.#engineIn(root), users: 0 }))
     shared.users++
-    const leave = async () => {
+    const leave = async (isForgotten = false) => {
       if (--shared.users > 0) return
       this.#shared.delete(root)
-      this.#closing = Promise.allSettled([this.#closing, shared.engine.close()]).then(() => {})
+      const isUnused = isForgotten && this.#partitionsIn(root).every(({ log }) => log.isClosed)
+      this.#closing = Promise.allSettled([this.#closing, shared.engine.close()]).then(() =>
+        isUnused ? this.#discard(root).catch(() => {}) : undefined,
+      )
       await this.#closing
     }
     const state = await shared.engine.openState(ownerOf(partition), onLost).catch(async error => {
@@ -49,15 +52,15 @@ export class BlobEngines {
     const release = async () => {
       state.end()
       const { metadata } = this.#context.cluster
-      if (partition.log.isClosed || !metadata.findTopicById(partition.topicId))
-        await shared.engine.forget(state.owner)
-      await leave()
+      const isGone = partition.log.isClosed || !metadata.findTopicById(partition.topicId)
+      if (isGone) await shared.engine.forget(state.owner)
+      await leave(isGone)
     }
     return { state, release }
   }
 
   #engineIn(root: string): StateEngine {
-    const { clock, logger, config, directories, cluster, internalTopics } = this.#context
+    const { clock, logger, config, directories } = this.#context
     const disk = diskOf(directories, root)
     const folder = `${root}/${BLOBS_ENGINE_FOLDER}`
     const kind = config.value('loggerhead.offsets.engine') === 'memory' ? 'memory' : 'lsm'
@@ -65,17 +68,22 @@ export class BlobEngines {
     const closing = this.#closing
     return new StateEngine({
       clock,
-      owners: async () =>
-        [...cluster.metadata.topics]
-          .flatMap(({ name }) =>
-            internalTopics.find(name)?.isBlobLog ? cluster.partitions.ofTopic(name) : [],
-          )
-          .filter(({ log }) => log.root === root)
-          .map(ownerOf),
+      owners: async () => this.#partitionsIn(root).map(ownerOf),
       open: () => closing.then(() => openEngine(kind, { disk, clock, folder, memoryBytes })),
-      discard: () => disk.removeDirectory(folder),
+      discard: () => this.#discard(root),
       onDiscard: reportingRebuilds(logger, folder),
     })
+  }
+
+  #partitionsIn(root: string): Partition[] {
+    const { cluster, internalTopics } = this.#context
+    return [...cluster.metadata.topics]
+      .flatMap(({ name }) => (internalTopics.find(name)?.isBlobLog ? cluster.partitions.ofTopic(name) : []))
+      .filter(({ log }) => log.root === root)
+  }
+
+  #discard(root: string): Promise<void> {
+    return diskOf(this.#context.directories, root).removeDirectory(`${root}/${BLOBS_ENGINE_FOLDER}`)
   }
 }
 

@@ -79,7 +79,8 @@ export class StateEngines {
 
   /**
    * Sets up one engine for each log directory. Deletes an engine from an earlier run if it is of another
-   * kind, or if its log directory contains none of `partitions`.
+   * kind, or if its log directory contains none of `partitions`. Does the same with the indexes of blob
+   * logs that are all gone, which nobody would open again.
    */
   async start(partitions: readonly Partition[]): Promise<void> {
     const owners = new Map(this.#options.directories.map(({ root }) => [root, ownersIn(root, partitions)]))
@@ -90,7 +91,10 @@ export class StateEngines {
         this.#engines.delete(root)
       }
       const disk = diskOf(this.#options.directories, root)
+      const { logs } = this.#options.directories.find(directory => directory.root === root)!
       for (const name of await disk.list(root)) {
+        if (name === BLOBS_ENGINE_FOLDER && ![...logs].some(({ settings }) => settings.isIndexed))
+          await disk.removeDirectory(`${root}/${name}`)
         if (!isEngineFolder(name) || FOLDERS_OF_OTHERS.includes(name)) continue
         if (own.length === 0 || name !== engineFolderName(this.#kind))
           await disk.removeDirectory(`${root}/${name}`)
