@@ -40,13 +40,17 @@ export interface KeyValueEngine {
    */
   sync(): Promise<void>
   /**
-   * Rewrites the files without the values that completed batches have deleted or replaced. Reads and writes
-   * go on meanwhile. Waits until the snapshots that do not see all of these batches are released. A file that
-   * an open scan reads is removed when the scan ends.
+   * Removes the keys and values that completed batches have deleted or replaced from all files. Reads and
+   * writes go on meanwhile.
    *
-   * Rejects with ENOSPC if the disk is full, and may then be called again. Only the LSM tree has this method.
+   * An LSM tree waits for the snapshots that do not see all of these batches, and removes a file that an open
+   * scan reads when the scan ends. A B+tree waits for all snapshots and scans that were opened before it has
+   * rewritten its last page.
+   *
+   * Rejects if the engine is closed meanwhile. Rejects with ENOSPC if the disk is full, and may then be
+   * called again.
    */
-  erase?(): Promise<void>
+  erase(): Promise<void>
   /** Returns the entries from `from` (included) to `to` (excluded), as they are at the time of the call. */
   scan(range: EngineRange, options?: ScanOptions): EngineScan
   /** Returns a view of the current entries. The engine keeps these entries until the snapshot is released. */

@@ -33,7 +33,7 @@ export const lsmMutants: readonly Mutant[] = [
   {
     breaks: 'an edit of the manifest is not synced before the files that it replaces are removed',
     file: manifest,
-    text: 'await this.#file!.sync().catch(asFatal)',
+    text: 'await this.#file.sync().catch(asFatal)',
   },
   {
     breaks: 'a damaged manifest is treated like a torn one',

@@ -1,5 +1,5 @@
 /**
- * Searches the files of all brokers for compacted values, after the times in docs/reference/deletions.md.
+ * Searches all brokers' files for compacted keys and values, after the times in docs/reference/deletions.md.
  *
  * @module-tag system
  */
@@ -29,10 +29,10 @@ async function passMinutes(cluster: SimulatedCluster, minutes: number): Promise<
 
 /** Leaves the secret in the logs and in the engines' files, but in no revision. */
 async function forgetSecret(cluster: SimulatedCluster, store: KvStore): Promise<void> {
-  await store.put({ key: b('deleted'), value: b(SECRET) })
+  await store.put({ key: b(`deleted ${SECRET}`), value: b(SECRET) })
   await store.put({ key: b('replaced'), value: b(SECRET.repeat(500)) })
   await passMinutes(cluster, 1.5)
-  await store.deleteRange({ key: b('deleted') })
+  await store.deleteRange({ key: b(`deleted ${SECRET}`) })
   const { header } = await store.put({ key: b('replaced'), value: b('new') })
   await store.compact(header!.revision!, true)
   expect((await secretsOn(cluster)).join()).toMatch(/engine-kv/)
@@ -55,6 +55,18 @@ test.each(['', 'g'])('compacted values leave all brokers of an idle store (split
     await expectRest(cluster)
   }),
 )
+
+test('compacted values leave the files of a B+tree', () =>
+  SimulatedCluster.playOn(
+    { brokers: 1, settings: { ...settings, 'loggerhead.offsets.engine': 'btree' } },
+    async cluster => {
+      await forgetSecret(cluster, await storeOn(cluster))
+      expect(await secretsOn(cluster)).toContain('/data/engine-kv/tree.btree')
+      await passMinutes(cluster, 20)
+      expect(await secretsOn(cluster)).toEqual([])
+      await expectRest(cluster)
+    },
+  ))
 
 test('compacted values leave all brokers while clients write', () =>
   SimulatedCluster.playOn({ brokers: 3, settings }, async cluster => {

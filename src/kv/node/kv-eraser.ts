@@ -1,5 +1,5 @@
 /**
- * Removes the values that the store has forgotten from the files of this broker.
+ * Removes the keys and values that the store has forgotten from the files of this broker.
  *
  *     engine:  the cleaner deletes a value ─► the engine rewrites its files
  *     log:     the cleaner deletes a value ─► this replica begins a segment ─► the leader writes a checkpoint,
@@ -11,11 +11,11 @@ import type { BackgroundTask, BackgroundTasks } from '../../base/background-task
 import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { ERASURE_ROUND_MS, ErasurePacer } from '../../storage/engine/erasure-pacer.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { closeForRewrite } from '../../storage/log/compaction/erasure-schedule.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { KvError } from '../errors.ts'
-import { erasureRestMs } from '../replica/log-trimmer.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 
 export interface KvEraserOptions {
@@ -34,19 +34,20 @@ interface Watched {
   staleEnd: number
 }
 
-const ROUND_MS = 5 * 60_000
-
 export class KvEraser {
   readonly #options: KvEraserOptions
   readonly #watched = new Set<Watched>()
   readonly #rounds = new Semaphore(1)
   readonly #task: BackgroundTask
-  #areEnginesStale = false
-  #enginesRestUntil = -Infinity
+  readonly #pacer: ErasurePacer
+  /** Number of times that values have left the engines. */
+  #changes = 0
 
   constructor(options: KvEraserOptions) {
     this.#options = options
-    this.#task = options.tasks.start('kv-erasure', { everyMs: ROUND_MS }, () => this.#run(false))
+    const { clock } = options
+    this.#pacer = new ErasurePacer({ clock, changes: () => this.#changes, erase: () => this.#eraseEngines() })
+    this.#task = options.tasks.start('kv-erasure', { everyMs: ERASURE_ROUND_MS }, () => this.#run(false))
   }
 
   add(region: RegionReplica, log: PartitionLog): void {
@@ -55,7 +56,7 @@ export class KvEraser {
     region.observe({
       onClosed: () => {
         this.#watched.delete(watched)
-        this.#areEnginesStale = true // a region that has moved away is deleted from the shared engine
+        this.#changes++ // a region that has moved away is deleted from the shared engine
       },
     })
   }
@@ -80,7 +81,7 @@ export class KvEraser {
       const failures: unknown[] = []
       for (const watched of this.#watched)
         await this.#eraseLog(watched, isUrgent).catch(error => failures.push(error))
-      await this.#eraseEngines(isUrgent)
+      await this.#pacer.run(isUrgent)
       if (failures.length > 0) throw failures[0]
     })
   }
@@ -92,7 +93,7 @@ export class KvEraser {
     const forgotten = forgottenBy(region)
     if (forgotten !== watched.forgotten) {
       Object.assign(watched, { forgotten, staleEnd: log.committedEnd })
-      this.#areEnginesStale = true
+      this.#changes++
     }
     if (trimEndOf(watched) === undefined && log.isUsable && log.active) await closeForRewrite(log, log.active)
     // A round later, the other replicas have begun their segments too, and one checkpoint serves them all.
@@ -100,21 +101,13 @@ export class KvEraser {
     if (end !== undefined && end > log.startOffset) await region.askToTrim(end, isUrgent)
   }
 
-  async #eraseEngines(isUrgent: boolean): Promise<void> {
-    const { clock, engines } = this.#options
-    if (!this.#areEnginesStale || (!isUrgent && clock.mono() < this.#enginesRestUntil)) return
-    this.#areEnginesStale = false
+  async #eraseEngines(): Promise<number> {
     let bytes = 0
-    try {
-      for (const engine of await engines()) {
-        bytes += engine.stats().diskBytes
-        await engine.erase?.()
-      }
-    } catch (error) {
-      this.#areEnginesStale = true
-      throw error
+    for (const engine of await this.#options.engines()) {
+      bytes += engine.stats().diskBytes
+      await engine.erase()
     }
-    this.#enginesRestUntil = clock.mono() + erasureRestMs(bytes)
+    return bytes
   }
 }
 

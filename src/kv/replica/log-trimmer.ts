@@ -8,6 +8,7 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
+import { erasureRestMs } from '../../storage/engine/erasure-pacer.ts'
 import { LogCheckpointWriter } from '../machine/checkpoint.ts'
 import type { KvMachine } from '../machine/kv-machine.ts'
 import { encodeState } from '../machine/machine-state.ts'
@@ -28,14 +29,6 @@ const RETRY_MS = 30_000
 const ID_BYTES = 8
 /** Nobody waits for the outcome of a checkpoint. */
 const NOBODY = Buffer.alloc(0)
-
-/**
- * Returns the time after a copy of the store during which no other is made only to erase values. Kubernetes
- * compacts every five minutes, and its store must not be rewritten as often.
- */
-export function erasureRestMs(copiedBytes: number): number {
-  return 3_600_000 * (1 + copiedBytes / 2 ** 30)
-}
 
 export class LogTrimmer {
   readonly #options: LogTrimmerOptions

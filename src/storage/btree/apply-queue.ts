@@ -28,8 +28,7 @@ const STEPS_PER_TURN = 1_024
 const PINNED_MAX = 32
 
 /**
- * A change of the tree that has its own entry in the log. It is either a batch, or a move of pages to other
- * places in the file.
+ * A change of the tree that has its own entry in the log. It is either a batch, or a step of an erasure.
  */
 export interface TreeChange {
   readonly sequence: number
@@ -93,6 +92,7 @@ export class ApplyQueue {
   #failure: EngineFailedError | undefined
   /** Called each time the queue becomes empty. */
   onIdle: () => void = () => {}
+  onViewClosed: () => void = () => {}
 
   constructor(tree: Btree, writer: TreeWriter, clock: Clock, nextSequence: number) {
     this.#tree = tree
@@ -162,7 +162,14 @@ export class ApplyQueue {
   }
 
   releaseView(view: TreeView): void {
-    if (this.#views.release(view)) this.reclaim()
+    if (!this.#views.release(view)) return
+    this.reclaim()
+    this.onViewClosed()
+  }
+
+  /** Returns true if an open view lacks a batch before `sequence`. */
+  hasViewBefore(sequence: number): boolean {
+    return this.#views.oldestSequence < sequence
   }
 
   /** Resolves when no batch is partly applied. Rejects if the queue has failed. */

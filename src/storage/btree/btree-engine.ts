@@ -23,12 +23,15 @@ import { ApplyQueue, type TreeChange, type TreeView } from './apply-queue.ts'
 import { BatchApplier } from './batch-applier.ts'
 import type { MetaPage } from './meta-page.ts'
 import type { PageFile } from './page-file.ts'
-import { PageMover } from './page-mover.ts'
 import { PageMiss, type PageRef } from './page-pool.ts'
+import { PageScrubber, SCRUBBED_LEAVES } from './page-scrubber.ts'
 import { btreeShapeOf } from './shape.ts'
 import type { Btree } from './tree.ts'
 import { TreeScan } from './tree-scan.ts'
 import { TreeWriter } from './tree-writer.ts'
+
+/** Number of pages that an erasure examines at once, while other pages wait to be written. */
+const ZEROED_PAGES = 256
 
 interface Parts {
   tree: Btree
@@ -52,9 +55,10 @@ export class BtreeEngine implements KeyValueEngine {
   readonly #writer: TreeWriter
   readonly #queue: ApplyQueue
   readonly #checkpointBytes: number
-  /** Number of batches that are not acknowledged yet. */
+  /** Number of batches that are not acknowledged yet, and of running erasures. */
   #pending = 0
   #whenIdle: (() => void)[] = []
+  #whenViewCloses: (() => void)[] = []
   /** Number of bytes appended to the log since the last checkpoint. */
   #bytesSinceCheckpoint = 0
   /** Value that the log's byte counter had at the last checkpoint. */
@@ -72,6 +76,7 @@ export class BtreeEngine implements KeyValueEngine {
     this.#wal = wal
     this.#writer = new TreeWriter(tree, file, wal, meta, error => this.#queue.fail(error))
     this.#queue = new ApplyQueue(tree, this.#writer, clock, meta.sequence)
+    this.#queue.onViewClosed = () => this.#wakeErasures()
     this.#checkpointBytes = checkpointBytes
   }
 
@@ -202,6 +207,7 @@ export class BtreeEngine implements KeyValueEngine {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#wakeErasures()
     if (this.#pending > 0) await new Promise<void>(resolve => this.#whenIdle.push(resolve))
     // Two checkpoints may be necessary. The first one might already have been in progress, and lack the
     // latest batches.
@@ -216,33 +222,73 @@ export class BtreeEngine implements KeyValueEngine {
   }
 
   /**
-   * Makes the file shorter by moving pages from its end to free places nearer to its beginning. Reads and
-   * writes continue in the meantime. Three kinds of pages may remain at the end of the file: pages that an
-   * open snapshot needs, overflow pages for which no free place is large enough, and overflow pages of
-   * separators, which are never moved.
+   * Scrubs the pages of the tree, and takes a checkpoint. All other pages then become free, and are zeroed.
+   * No step overwrites a byte that a checkpoint or a reader needs, so a crash only interrupts the erasure.
    */
-  async compact(): Promise<void> {
-    this.#requireOpen()
-    await this.#reclaimAll()
-    const { freelist } = this.#tree
-    const target = freelist.pageCount - freelist.freePages.count
-    let from: Buffer | undefined
-    do {
-      let mover: PageMover | undefined
-      await this.#append([], false, 0, sequence => {
-        mover = new PageMover(sequence, from, target)
-        return mover
-      })
-      from = mover?.next
-    } while (from && freelist.freePages.count > 0)
-    await this.#reclaimAll()
-    await this.#writer.trim()
+  async erase(): Promise<void> {
+    this.#requireErasable()
+    this.#pending++
+    try {
+      await this.#wal.endSegment().catch(error => this.#failUnlessFull(error))
+      let from: Buffer | undefined = Buffer.alloc(0)
+      while (from) from = await this.#scrub(from)
+      const sequence = this.#queue.nextSequence
+      await this.#checkpointAll()
+      while (this.#queue.hasViewBefore(sequence)) {
+        this.#requireErasable()
+        await new Promise<void>(resolve => this.#whenViewCloses.push(resolve))
+      }
+      while (this.#queue.reclaim()) await this.#queue.nextTurn()
+      await this.#writer.trim()
+      for (let page = 0, end = this.#tree.freelist.pageCount; page < end; page += ZEROED_PAGES) {
+        this.#requireErasable()
+        await this.#writer.zeroUnused(page, page + ZEROED_PAGES)
+      }
+      // This writes the overflow pages that have taken free ones meanwhile, and syncs the zeros.
+      await this.#checkpointAll()
+    } finally {
+      this.#endPending()
+    }
   }
 
-  /** Takes a checkpoint, and frees all pages that only the previous checkpoint needed. */
-  async #reclaimAll(): Promise<void> {
-    await this.#takeCheckpoint()
-    while (this.#queue.reclaim()) await this.#queue.nextTurn()
+  /** Scrubs a few leaves, and returns the key at which the next ones begin. */
+  async #scrub(from: Buffer): Promise<Buffer | undefined> {
+    await this.#queue.nextTurn()
+    this.#requireErasable()
+    const view = this.#queue.openView() // keeps the overflow pages from being reused
+    try {
+      // Reading comes first, because a change that meets a damaged page makes the whole tree unreadable.
+      let scrubber = new PageScrubber(from)
+      await this.#queue.read(() => scrubber.inspect(this.#tree))
+      if (scrubber.hasFoundTraces) {
+        scrubber = new PageScrubber(from)
+        if (this.#writer.hasTooManyDirtyPages) await this.#writer.makeRoom()
+        // The copied pages need room in the file until a checkpoint frees their originals.
+        this.#bytesSinceCheckpoint += SCRUBBED_LEAVES * this.#tree.limits.pageBytes
+        await this.#append([], false, 0, sequence => scrubber.asChange(sequence))
+      }
+      for (const overflow of scrubber.overflows) await this.#writer.zeroEndOf(overflow)
+      return scrubber.next
+    } finally {
+      this.#queue.releaseView(view)
+    }
+  }
+
+  /** Takes a checkpoint that begins after this call, and releases all earlier entries of the log. */
+  async #checkpointAll(): Promise<void> {
+    this.#requireErasable()
+    await this.#append([], false, 0, sequence => new BatchApplier(sequence, Buffer.alloc(0)))
+    const sequence = this.#queue.nextSequence
+    while (this.#writer.durableSequence < sequence) await this.#takeCheckpoint()
+  }
+
+  #wakeErasures(): void {
+    for (const wake of this.#whenViewCloses.splice(0)) wake()
+  }
+
+  #requireErasable(): void {
+    if (this.#isClosed) throw new Error('the storage engine was closed before the erasure was complete')
+    if (this.#queue.failure) throw this.#queue.failure
   }
 
   /** Appends an entry to the log, and then applies its change to the tree. */
@@ -257,9 +303,12 @@ export class BtreeEngine implements KeyValueEngine {
     try {
       await this.#appendAndApply(parts, durable, size, createChange)
     } finally {
-      this.#pending--
-      if (this.#pending === 0) for (const wake of this.#whenIdle.splice(0)) wake()
+      this.#endPending()
     }
+  }
+
+  #endPending(): void {
+    if (--this.#pending === 0) for (const wake of this.#whenIdle.splice(0)) wake()
   }
 
   #appendAndApply(
@@ -274,10 +323,12 @@ export class BtreeEngine implements KeyValueEngine {
         for (const part of parts) this.#bytesSinceCheckpoint += part.length
         return this.#queue.apply(createChange(sequence))
       },
-      error => {
-        throw hasCode(error, 'ENOSPC') ? error : this.#queue.fail(error as Error)
-      },
+      error => this.#failUnlessFull(error),
     )
+  }
+
+  #failUnlessFull(error: unknown): never {
+    throw hasCode(error, 'ENOSPC') ? error : this.#queue.fail(error as Error)
   }
 
   #scanView(view: TreeView, range: EngineRange, options?: ScanOptions): EngineScan {

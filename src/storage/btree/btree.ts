@@ -21,7 +21,7 @@
  *
  * Reading order: `page.ts` and `tree.ts` (pages, search), `update.ts`, `split.ts` and `merge.ts` (changes),
  * `page-pool.ts` and `freelist.ts` (memory and disk space), `apply-queue.ts` (batches and readers),
- * `checkpoint.ts`, `btree-engine.ts`. `docs/formats/btree-page.md` describes the file,
+ * `checkpoint.ts`, `btree-engine.ts`, `page-scrubber.ts`. `docs/formats/btree-page.md` describes the file,
  * `docs/decisions/engines.md` has the reasons.
  */
 import type { Clock } from '../../base/clock.ts'
@@ -69,9 +69,7 @@ export interface BtreeOptions {
 }
 
 /** Opens the engine in a folder, or creates it there. */
-export async function openBtree(
-  options: BtreeOptions,
-): Promise<KeyValueEngine & { compact(): Promise<void> }> {
+export async function openBtree(options: BtreeOptions): Promise<KeyValueEngine> {
   const { clock, checkpointBytes = CHECKPOINT_BYTES } = options
   const { tree, file, meta } = await openTree(options)
   const batches: BatchApplier[] = []

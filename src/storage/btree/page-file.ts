@@ -8,10 +8,19 @@ import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
 import type { PieceReader, ReadAround } from '../read-around.ts'
 import { decodeOverflow } from './overflow-pages.ts'
-import { BTREE_HEADER_BYTES, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
+import {
+  BTREE_HEADER_BYTES,
+  isAllZeros,
+  PAGE_BYTES_MAX,
+  PAGE_NUMBER_AT,
+  PageType,
+  TYPE_AT,
+} from './page-layout.ts'
 
 /** Name of the file in the folder of the engine. */
 export const TREE_FILE = 'tree.btree'
+
+const ZERO_PAGE = Buffer.alloc(PAGE_BYTES_MAX)
 
 /** The open file of a tree. */
 export class PageFile {
@@ -59,10 +68,24 @@ export class PageFile {
     return decodeOverflow(bytes.subarray(0, length), page, contentBytes, this.path, this.pageBytes)
   }
 
-  async write(page: number, bytes: Uint8Array): Promise<void> {
-    await this.#file.write(page * this.pageBytes, [bytes])
+  /** Fills the rest of the last page with zeros, so that nothing of its previous content remains. */
+  write(page: number, bytes: Uint8Array): Promise<void> {
+    const rest = bytes.length % this.pageBytes
+    const parts = rest === 0 ? [bytes] : [bytes, ZERO_PAGE.subarray(rest, this.pageBytes)]
+    return this.#write(page * this.pageBytes, parts)
+  }
+
+  /** Overwrites a range of bytes with zeros, unless it has only zeros. Never makes the file longer. */
+  async zero(start: number, end: number): Promise<void> {
+    const buffer = Buffer.allocUnsafe(end - start)
+    const found = buffer.subarray(0, await this.#file.read(start, buffer))
+    if (!isAllZeros(found)) await this.#write(start, [found.fill(0)])
+  }
+
+  async #write(position: number, parts: Uint8Array[]): Promise<void> {
+    await this.#file.write(position, parts)
     this.counters.writes++
-    this.counters.writtenBytes += bytes.length
+    for (const { length } of parts) this.counters.writtenBytes += length
   }
 
   sync(): Promise<void> {

@@ -28,6 +28,7 @@ import { invariant } from '../../base/assert.ts'
 import type { BtreeCell } from './cell.ts'
 import {
   BTREE_HEADER_BYTES,
+  isAllZeros,
   LSN_AT,
   OVERFLOW_CELL_BYTES,
   PAGE_NUMBER_AT,
@@ -78,10 +79,13 @@ export class BtreePage {
     return this.memory.subarray(this.base, this.base + this.pageBytes)
   }
 
-  /** Removes all cells, and sets the level and the prefix. The page number and the LSN do not change. */
+  /**
+   * Removes all cells, and sets the level and the prefix. The page number and the LSN do not change. The rest
+   * becomes zeros, because the memory may have held entries that were erased from the file since.
+   */
   reset(level: number, prefix: Uint8Array): void {
     const { memory, view, base } = this
-    memory.fill(0, base + TYPE_AT, base + BTREE_HEADER_BYTES)
+    memory.fill(0, base + TYPE_AT, base + this.pageBytes)
     memory[base + TYPE_AT] = level === 0 ? PageType.LEAF : PageType.INNER
     memory[base + LEVEL_AT] = level
     view.setUint16(base + CELLS_AT, this.pageBytes)
@@ -154,6 +158,14 @@ export class BtreePage {
 
   get freeBytes(): number {
     return this.pageBytes - BTREE_HEADER_BYTES - this.prefixLength - this.usedBytes
+  }
+
+  /** True if the free space may contain bytes of removed cells. */
+  get hasTraces(): boolean {
+    const { memory, view, base } = this
+    const slotsEnd = BTREE_HEADER_BYTES + this.prefixLength + this.count * SLOT_BYTES
+    const gap = memory.subarray(base + slotsEnd, base + view.getUint16(base + CELLS_AT))
+    return view.getUint16(base + DEAD_AT) > 0 || !isAllZeros(gap)
   }
 
   /**
@@ -331,7 +343,7 @@ export class BtreePage {
     const count = view.getUint16(base + COUNT_AT)
     if (view.getUint16(base + CELLS_AT) < BTREE_HEADER_BYTES + prefix + (count + 1) * SLOT_BYTES + bytes) {
       if (this.freeBytes < bytes + SLOT_BYTES) return false
-      this.#defragment()
+      this.defragment()
     }
     const at = view.getUint16(base + CELLS_AT) - bytes
     view.setUint16(base + CELLS_AT, at)
@@ -465,8 +477,8 @@ export class BtreePage {
     return this.cellStart(index) + this.#cellBytes(index)
   }
 
-  /** Moves the cells together, so that all free space is between slots and cells. */
-  #defragment(): void {
+  /** Moves the cells together, so that all free space is between slots and cells, and has only zeros. */
+  defragment(): void {
     const source = new BtreePage(Buffer.from(this.bytes))
     this.rebuildFrom(source)
   }

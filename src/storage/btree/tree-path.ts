@@ -126,7 +126,7 @@ export class TreePath {
    * bytes that are in overflow pages. Returns undefined at the right edge of the tree.
    */
   highFence(depth: number): Buffer | undefined {
-    const above = this.#depthOfHighFence(depth)
+    const above = this.depthOfHighFence(depth)
     return above < 0 ? undefined : this.pages[above]!.inlineKey(this.indexes[above]! + 1)
   }
 
@@ -135,11 +135,12 @@ export class TreePath {
    * Returns undefined at the right edge of the tree.
    */
   wholeHighFence(depth: number): Buffer | undefined {
-    const above = this.#depthOfHighFence(depth)
+    const above = this.depthOfHighFence(depth)
     return above < 0 ? undefined : this.pages[above]!.key(this.indexes[above]! + 1, this.#readOverflow)
   }
 
-  #depthOfHighFence(depth: number): number {
+  /** Returns the depth of the node that contains the high fence, or −1 at the right edge of the tree. */
+  depthOfHighFence(depth: number): number {
     let above = depth - 1
     while (above >= 0 && this.indexes[above] === this.pages[above]!.count - 1) above--
     return above

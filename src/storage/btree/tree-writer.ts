@@ -1,6 +1,6 @@
 /**
- * Makes all changes to the page file while the engine is open: writes dirty pages and checkpoints, and
- * shortens the file.
+ * Makes all changes to the page file while the engine is open: writes dirty pages and checkpoints, zeros
+ * unused bytes, and shortens the file.
  *
  * Invariants:
  * - Tasks run one after another.
@@ -14,6 +14,8 @@ import { BtreeCheckpoint } from './checkpoint.ts'
 import type { MetaPage } from './meta-page.ts'
 import { overflowPageCount } from './overflow-pages.ts'
 import type { PageFile } from './page-file.ts'
+import { BTREE_HEADER_BYTES } from './page-layout.ts'
+import type { PageRef } from './page-pool.ts'
 import type { Btree } from './tree.ts'
 import { WriteBack } from './write-back.ts'
 
@@ -119,10 +121,34 @@ export class TreeWriter {
     return isCompletedHere
   }
 
-  /** Cuts free pages off the end of the file. */
+  /** Zeros the bytes after the content of overflow pages. The caller must keep these from being reused. */
+  zeroEndOf({ page, overflowBytes }: PageRef): Promise<void> {
+    const { pageBytes } = this.#file
+    const end = (page + overflowPageCount(overflowBytes, pageBytes)) * pageBytes
+    return this.#change(() => this.#file.zero(page * pageBytes + BTREE_HEADER_BYTES + overflowBytes, end))
+  }
+
+  /**
+   * Zeros those of the pages `start` to `end` − 1 whose bytes in the file nobody needs. These include dirty
+   * pages, which may become free without ever being written.
+   */
+  zeroUnused(start: number, end: number): Promise<void> {
+    const { freelist, pool, limits } = this.#tree
+    const isUnused = (page: number) => page < end && (freelist.freePages.has(page) || pool.dirty.has(page))
+    return this.#change(async () => {
+      for (let page = start; page < end; page++) {
+        const first = page
+        while (isUnused(page)) page++
+        if (page > first) await this.#file.zero(first * limits.pageBytes, page * limits.pageBytes)
+      }
+    })
+  }
+
+  /** Cuts off the free pages at the end, and whatever a crash has left after the last page. */
   trim(): Promise<void> {
-    return this.#runTask(async () => {
-      if (this.#tree.freelist.trim()) await this.#file.truncate(this.#tree.freelist.pageCount)
+    return this.#change(() => {
+      this.#tree.freelist.trim()
+      return this.#file.truncate(this.#tree.freelist.pageCount)
     })
   }
 
@@ -161,6 +187,12 @@ export class TreeWriter {
     } catch (error) {
       throw this.#fail(error as Error)
     }
+  }
+
+  #change(task: () => Promise<void>): Promise<void> {
+    return this.#runTask(task).catch(error => {
+      throw hasCode(error, 'ENOSPC') ? error : this.#fail(error as Error)
+    })
   }
 
   #runTask(task: () => Promise<void>): Promise<void> {

@@ -104,34 +104,6 @@ test('frees its pages when all keys are deleted', async () => {
   expect((await readWhole(disk, FILE)).length).toBeLessThanOrEqual(diskBytes)
 })
 
-test('makes the file shorter while it is written', async () => {
-  const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
-  const engine = await open(disk, 512)
-  const random = new SeededRandom(seed)
-  const model = new SortedModel()
-  const write = async (batch: EngineOperation[]) => {
-    await engine.write(batch)
-    for (const operation of batch) model.apply(operation)
-  }
-  const key = (i: number) => Buffer.from(String((i * 7919) % 10_007).padStart(6, '0'))
-  for (let i = 0; i < 6_000; i += 100)
-    await write(Array.from({ length: 100 }, (_, j) => put(key(i + j), Buffer.alloc(random.below(300), 118))))
-  for (let i = 0; i < 5_000; i += 100)
-    await write(Array.from({ length: 100 }, (_, j) => ({ type: 'delete', key: key(i + j) })))
-  const before = (await readWhole(disk, FILE)).length
-  const compacted = engine.compact()
-  for (let i = 0; i < 20; i++) await write([put(key(i), Buffer.from('meanwhile'))])
-  await compacted
-  const after = (await readWhole(disk, FILE)).length
-  expect(after).toBeLessThan(before / 2)
-  expect(await texts(engine.scan({}))).toEqual(model.lines())
-  await engine.close()
-  expect(await findingsOf(disk)).toEqual([])
-  const again = await open(disk, 512)
-  expect(await texts(again.scan({}))).toEqual(model.lines())
-  await again.close()
-})
-
 test('prints a file page by page', async () => {
   const disk = new MemoryDisk({ folders: ['/engine'], crashable: false })
   const engine = await open(disk, 512)

@@ -82,6 +82,10 @@ class MemoryEngine implements KeyValueEngine {
     return Promise.resolve()
   }
 
+  erase(): Promise<void> {
+    return Promise.resolve()
+  }
+
   scan(range: EngineRange, options?: ScanOptions): EngineScan {
     this.#requireOpen()
     return this.#scan(this.#freeze(), range, options)

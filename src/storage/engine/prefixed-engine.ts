@@ -2,7 +2,7 @@
  * A part of an engine that looks like a whole one: all keys with one prefix. Many small owners can thus share
  * the files, caches and background work of one engine.
  *
- * The owner of the whole engine closes it. `stats` are those of the whole.
+ * The owner of the whole engine closes it. `stats` and `erase` cover the whole.
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type {
@@ -48,6 +48,7 @@ export function prefixedEngine(whole: KeyValueEngine, prefix: Buffer): KeyValueE
     ...readerOf(whole),
     write: (batch, options) => whole.write(batch.map(operationOf), options),
     sync: () => whole.sync(),
+    erase: () => whole.erase(),
     snapshot() {
       const snapshot = whole.snapshot()
       return { ...readerOf(snapshot), release: () => snapshot.release() }

@@ -109,8 +109,9 @@ export function* sweepLevels<T extends LevelTable>(
       from = table.end
       const inPlace = compactionOf(levels, level, level, [table])
       if (!inPlace.isBottom) yield compactionOf(levels, level, level + 1, [table])
-      // An old table may have kept versions for a snapshot.
-      else if (isOld(table)) yield inPlace
+      // An old table may have kept versions for a snapshot. A new one has kept its deletes, which contain
+      // keys, if another table of its merge was not at the bottom.
+      else if (isOld(table) || table.deletes > 0 || !table.tombstones.isEmpty) yield inPlace
     }
   }
 }

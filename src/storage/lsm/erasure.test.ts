@@ -1,4 +1,4 @@
-/** Tests that `erase` leaves no deleted value in any file. The crash contract covers its durability. */
+/** Tests that `erase` leaves nothing deleted in any file. The crash contract covers its durability. */
 import { expect, test } from 'vitest'
 import { filesWith } from '../../../test/support/checkers/folder-contents.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
@@ -56,7 +56,7 @@ test.each([true, false])('erases from all levels and value files during writes (
     await (removal ? engine.write([removal]) : write(number, 'new'))
   }
   expect((await secretsOn(disk)).join()).toMatch(/\.table.*\.values|\.values.*\.table/)
-  const erasing = engine.erase!()
+  const erasing = engine.erase()
   for (let i = 0; i < 200; i++) await write(random.below(600), 'later')
   await erasing
   expect(await secretsOn(disk)).toEqual([])
@@ -65,12 +65,44 @@ test.each([true, false])('erases from all levels and value files during writes (
   await engine.close()
 })
 
+test('erases deleted keys from the manifest, and from a table with no deeper one below it', async () => {
+  const disk = new MemoryDisk({ folders: [FOLDER] })
+  const puts = (prefix: string, length: number) =>
+    Array.from({ length }, (_, i) => put(Buffer.from(prefix + i), Buffer.alloc(30)))
+  const deep = await open(disk)
+  await deep.write(puts('a', 300))
+  await deep.erase()
+  await deep.close()
+  // Only the erasure merges the next two tables. Their last keys come after all keys of the deeper levels.
+  const engine = await open(disk, { level0Tables: 10, levelBytes: 1 << 20 })
+  await engine.write([...puts('a', 1), ...puts('m', 150), ...puts(SECRET, 1)])
+  await engine.write([...puts('m', 5), { type: 'delete', key: Buffer.from(`${SECRET}0`) }])
+  await engine.erase()
+  expect(await secretsOn(disk)).toEqual([])
+  await engine.close()
+})
+
+test('loses no later edit if the replacement of the manifest fails after the rename', async () => {
+  const disk = new MemoryDisk({ folders: [FOLDER] })
+  const engine = await open(disk, { isLogged: false })
+  disk.beforeChange = ({ kind }) => {
+    if (kind === 'rename') disk.fail({ on: ['syncDirectory'], path: /engine$/, code: 'EMFILE', times: 1 })
+  }
+  await expect(engine.erase()).rejects.toMatchObject({ code: 'EMFILE' })
+  disk.beforeChange = undefined
+  await engine.write([put(KEY, Buffer.from('last'))])
+  await engine.close()
+  const again = await open(disk, { isLogged: false })
+  expect(await texts(again.scan({}))).toEqual(['key=last'])
+  await again.close()
+})
+
 test('waits for a snapshot that sees the value, but not for a later one', async () => {
   const { disk, engine } = await openWithSecret()
   const before = engine.snapshot()
   await engine.write([DELETION])
   const after = engine.snapshot()
-  const erasing = engine.erase!()
+  const erasing = engine.erase()
   for (let turns = 0; turns < 50; turns++) await new Promise(setImmediate)
   expect(String(await before.get(KEY))).toBe(SECRET)
   before.release()
@@ -86,30 +118,30 @@ test('erases what an earlier run has deleted, also after an empty batch', async 
   await engine.close()
   const again = await open(disk)
   await again.write([])
-  await again.erase!()
+  await again.erase()
   expect(await secretsOn(disk)).toEqual([])
   await again.close()
 })
 
 test('rejects on a full disk, and succeeds once there is room', async () => {
   const { disk, engine } = await openWithSecret()
-  await engine.erase!()
+  await engine.erase()
   await engine.write([DELETION, put(Buffer.from('other'), Buffer.from('kept'))])
   const heal = disk.fail({ on: ['create'], path: /\.table$/, code: 'ENOSPC', skip: 1 })
-  await expect(engine.erase!()).rejects.toMatchObject({ code: 'ENOSPC' })
+  await expect(engine.erase()).rejects.toMatchObject({ code: 'ENOSPC' })
   heal()
-  await engine.erase!()
+  await engine.erase()
   expect(await secretsOn(disk)).toEqual([])
   await engine.close()
 })
 
 test('keeps a large batch that follows an erasure and a clean stop', async () => {
   const { disk, engine } = await openWithSecret()
-  await engine.erase!()
+  await engine.erase()
   await engine.close()
   const again = await open(disk, { walSegmentBytes: 1_024 })
   await again.write([put(KEY, Buffer.alloc(5_000))], { durable: true })
-  await again.erase!()
+  await again.erase()
   await again.write([put(KEY, Buffer.from('last'))], { durable: true })
   const crashed = await open(disk.crash())
   expect(await texts(crashed.scan({}))).toEqual(['key=last'])

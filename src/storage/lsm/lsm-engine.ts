@@ -148,7 +148,7 @@ export class LsmEngine implements KeyValueEngine {
       () => this.#flushAll(),
       () => this.#log.release(this.#levels.walStart),
       () => this.#maintenance.erase(sequence),
-      () => this.#levels.whenRemoved(),
+      () => this.#maintenance.forgetReplaced(),
     ]
     // An erasure takes long, so the owner may close the engine without waiting for it.
     const requireUnclosed = () => {

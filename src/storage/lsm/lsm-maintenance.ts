@@ -99,6 +99,16 @@ export class LsmMaintenance {
     return erasure.promise
   }
 
+  /** Ends an erasure. Its errors count like those of a compaction. */
+  async forgetReplaced(): Promise<void> {
+    try {
+      await this.#options.levels.forgetReplaced()
+    } catch (error) {
+      this.#recordFailure(error as Error)
+      throw this.#failure ?? error
+    }
+  }
+
   async close(): Promise<void> {
     this.#closing.abort()
     for (const erasure of this.#erasures.splice(0)) erasure.reject(this.#closing.signal.reason)

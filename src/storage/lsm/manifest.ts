@@ -63,7 +63,7 @@ export class LsmManifest {
   readonly #disk: Disk
   readonly #path: string
   readonly #bytesMax: number
-  /** Undefined until `begin` has been called. */
+  /** Undefined until `begin` has been called, and after a rewrite has failed. */
   #file: File | undefined
   #position = 0
   /** The bytes of the file when it was read. Undefined if there was none. */
@@ -141,15 +141,20 @@ export class LsmManifest {
   async add(edit: ManifestEdit): Promise<void> {
     const state = apply(this.#state, edit)
     const bytes = encodeEdit(edit, this.#position)
-    if (this.#position + bytes.length > this.#bytesMax) await this.#rewrite(state)
+    if (!this.#file || this.#position + bytes.length > this.#bytesMax) await this.#rewrite(state)
     else {
-      await this.#file!.write(this.#position, [bytes])
-      await this.#file!.sync().catch(asFatal)
+      await this.#file.write(this.#position, [bytes])
+      await this.#file.sync().catch(asFatal)
       this.#position += bytes.length
       this.writtenBytes += bytes.length
       await this.#mark(state)
     }
     this.#state = state
+  }
+
+  /** Drops the edits so far, which have the first and last keys of removed tables. Fails like `add`. */
+  forgetEdits(): Promise<void> {
+    return this.#rewrite(this.#state)
   }
 
   async close(): Promise<void> {
@@ -168,8 +173,11 @@ export class LsmManifest {
 
   async #rewrite(state: ManifestState): Promise<void> {
     const bytes = encodeEdit(wholeOf(state), 0)
+    // The replacement may fail after the rename. An edit that went to the old file would then be lost.
+    const old = this.#file
+    this.#file = undefined
+    await old?.close()
     await replaceFile(this.#disk, this.#path, bytes)
-    await this.#file!.close()
     this.#file = await this.#disk.open(this.#path, { mode: 'write' })
     this.#position = bytes.length
     this.writtenBytes += bytes.length

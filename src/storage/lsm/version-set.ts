@@ -132,8 +132,9 @@ export class VersionSet {
     return this.#edit([table], [{ table, level }])
   }
 
-  /** Resolves when the replaced files are removed, except those that still have a reader. */
-  async whenRemoved(): Promise<void> {
+  /** Resolves when nothing is left of the replaced files, except of those that still have a reader. */
+  async forgetReplaced(): Promise<void> {
+    await this.#inTurn(() => this.#manifest.forgetEdits())
     await Promise.all(this.#releases)
   }
 
@@ -157,7 +158,7 @@ export class VersionSet {
   }
 
   #edit(removed: readonly SsTable[], added: readonly LevelledTable[], flushed?: FlushedLog): Promise<void> {
-    const done = this.#editing.then(async () => {
+    return this.#inTurn(async () => {
       const numbers = removed.map(({ number }) => number)
       await this.#manifest.add(this.#recordOf(numbers, added, flushed))
       const before = this.#version
@@ -165,6 +166,10 @@ export class VersionSet {
       markObsolete(before, this.#version)
       this.#release(before)
     })
+  }
+
+  #inTurn(edit: () => Promise<void>): Promise<void> {
+    const done = this.#editing.then(edit)
     this.#editing = done.catch(() => {})
     return done
   }

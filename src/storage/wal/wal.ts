@@ -213,7 +213,10 @@ export class Wal implements BatchLog {
 
   async endSegment(): Promise<void> {
     this.#baseMin = this.#end
-    await this.sync()
+    await this.sync().catch(error => {
+      this.#baseMin = 0 // on a full disk, deletions may still fit into the current segment
+      throw error
+    })
     await this.#background // or the index could be saved after its segment was removed
   }
 

@@ -67,7 +67,7 @@ export class EngineHistory {
     for (let i = 0; i < batches && !outcome.hasFailed; i++) {
       await this.#write(engine, random, outcome)
       // An erasure runs beside the next batches, so that crashes and faults hit each of its steps.
-      if (i % 40 === 15) erasing = engine.erase?.().catch(allowDiskFault)
+      if (i % 40 === 15) erasing = engine.erase().catch(allowDiskFault)
       if (i % 40 === 30) await erasing
     }
     await engine.close()

@@ -9,7 +9,6 @@ import { methodsOf } from './logged-memory-engine.ts'
 export function durableBySync(engine: KeyValueEngine): KeyValueEngine {
   return {
     ...methodsOf(engine),
-    erase: async () => engine.erase?.(),
     async write(batch, options) {
       await engine.write(batch)
       if (options?.durable) await syncWhenThereIsRoom(engine)

@@ -50,6 +50,7 @@ export function methodsOf(engine: KeyValueEngine): KeyValueEngine {
     get: key => engine.get(key),
     write: (batch, options) => engine.write(batch, options),
     sync: () => engine.sync(),
+    erase: () => engine.erase(),
     scan: (range, options) => engine.scan(range, options),
     snapshot: () => engine.snapshot(),
     stats: () => engine.stats(),
