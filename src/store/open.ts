@@ -19,8 +19,10 @@ import { MANIFEST_NAME } from '../storage/lsm/manifest.ts'
 import { bytes } from './encodings.ts'
 import { chooseEncodings, type GivenEncodings, readEncodings, recordEncodings } from './recorded-encodings.ts'
 import { Store } from './store.ts'
+import { StoreEraser } from './store-eraser.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 import { StoreState } from './store-view.ts'
+import { WriteQueue } from './write-queue.ts'
 
 const engineNames = ['lsm', 'btree'] as const
 /** A storage engine: `lsm` is the LSM tree, and `btree` is the B+tree. */
@@ -103,7 +105,8 @@ export async function openStoreIn<K, V>(
     })
     if (lock) ends.push(() => lock.release())
     // Another process may have created the store before this one got the lock.
-    const kind = await chooseEngine(place, options.engine)
+    const existing = await findStore(place, options.engine)
+    const kind = chooseEngine(place.folder, existing, options.engine)
     const recorded = Object.is(given.keys, RAW.keys) ? undefined : await readEncodings(place)
     const encodings = chooseEncodings(place.folder, given, recorded)
     if (readOnly) {
@@ -111,7 +114,7 @@ export async function openStoreIn<K, V>(
       ends.push(() => overlay.close())
       state.refusal = new StoreError('READ_ONLY', `${place.folder} was opened read-only`)
       const engine = await openEngine(kind, { ...place, disk: overlay }, options, true)
-      return new Store({ ...encodings, engine, state, isDurable, end })
+      return new Store({ ...encodings, engine, state, writes: new WriteQueue(engine, state), isDurable, end })
     }
     state.lock = new LockMonitor(clock, lock!, error => {
       const text = `${place.folder} can no longer be written: ${error.message}`
@@ -123,13 +126,17 @@ export async function openStoreIn<K, V>(
       settle: () => state.lock!.settle(),
       require: () => state.requireUnrefused(),
     })
-    const engine = await openEngine(kind, { ...place, disk: guarded }, options, false)
-    if (recorded)
-      await recordEncodings({ ...place, disk: guarded }, engine, given, recorded).catch(async error => {
-        await engine.close()
-        throw error
-      })
-    return new Store({ ...encodings, engine, state, isDurable, end })
+    const writable = { ...place, disk: guarded }
+    const engine = await openEngine(kind, writable, options, false)
+    try {
+      if (recorded) await recordEncodings(writable, engine, given, recorded)
+      const writes = new WriteQueue(engine, state)
+      const eraser = await StoreEraser.open({ ...writable, engine, writes }, existing === undefined)
+      return new Store({ ...encodings, engine, state, writes, eraser, isDurable, end })
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
   } catch (error) {
     await end()
     if (error instanceof StoreError) throw error
@@ -158,11 +165,12 @@ export async function openStoreInMemory<K, V>(
       'an in-memory store is always new, so it cannot be opened with readOnly or createIfMissing: false',
     )
   const { openMemoryEngine } = await import('../storage/engine/memory-engine.ts')
-  const state = new StoreState()
+  const [engine, state] = [openMemoryEngine(), new StoreState()]
   return new Store({
     ...chooseEncodings('memory', given),
-    engine: openMemoryEngine(),
+    engine,
     state,
+    writes: new WriteQueue(engine, state),
     isDurable: false,
     end: async () => {},
   })
@@ -200,13 +208,13 @@ function namesIn(disk: Disk, folder: string): Promise<string[]> {
   })
 }
 
-async function chooseEngine(place: Place, wanted: EngineName | undefined): Promise<EngineName> {
-  const found = await findStore(place, wanted)
+function chooseEngine(
+  folder: string,
+  found: EngineName | undefined,
+  wanted: EngineName | undefined,
+): EngineName {
   if (found && wanted && found !== wanted)
-    throw new StoreError(
-      'OTHER_FILES',
-      `the store in ${place.folder} uses the ${found} engine, not ${wanted}`,
-    )
+    throw new StoreError('OTHER_FILES', `the store in ${folder} uses the ${found} engine, not ${wanted}`)
   return found ?? wanted ?? 'lsm'
 }
 

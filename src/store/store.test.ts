@@ -398,10 +398,10 @@ test('a folder that is refused has the code of its reason', async () => {
   expect(await codeOf(open(disk, { engine: 'btree' }))).toBe('OTHER_FILES')
 })
 
-describe('erase', () => {
+describe.each(['lsm', 'btree'] as const)('erase (%s)', engine => {
   test('removes deleted and overwritten values from all files', async () => {
     const disk = newDisk()
-    await using store = await open(disk)
+    await using store = await open(disk, { engine })
     for (const key of ['a', 'b']) await store.put(key, 'the-secret')
     void store.delete('a')
     void store.put('b', 'new')
@@ -411,16 +411,14 @@ describe('erase', () => {
     expect([await store.get('a'), await store.get('b')]).toEqual([undefined, 'new'])
   })
 
-  test('rejects if the store is closed meanwhile, is read-only, or is a B+tree', async () => {
+  test('rejects if the store is closed meanwhile, or is read-only', async () => {
     const disk = newDisk()
-    const store = await open(disk)
+    const store = await open(disk, { engine })
     await store.put('a', '1')
     const erasing = codeOf(store.erase())
     await store.close()
     expect(await erasing).toBe('CLOSED')
     await using reader = await open(disk, { readOnly: true })
     expect(await codeOf(reader.erase())).toBe('READ_ONLY')
-    await using btree = await open(newDisk(), { engine: 'btree' })
-    await expect(btree.erase()).rejects.toThrow('copy the entries into a new store')
   })
 })

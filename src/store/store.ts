@@ -8,6 +8,7 @@
  */
 import { rejectArgument, requireOptions } from '../base/arguments.ts'
 import type { EngineOperation, EngineSnapshot, EngineStats, KeyValueEngine } from '../storage/engine.ts'
+import type { StoreEraser } from './store-eraser.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
 import {
   asBuffer,
@@ -18,7 +19,7 @@ import {
   type StoreState,
   StoreView,
 } from './store-view.ts'
-import { WriteQueue } from './write-queue.ts'
+import type { WriteQueue } from './write-queue.ts'
 
 const SMALLEST_KEY = Buffer.alloc(0)
 /** Comes after all keys. A key that would come after it is refused. */
@@ -40,6 +41,9 @@ export type StoreOperation<K, V> =
 export interface StoreParts<K, V> extends Encodings<K, V> {
   readonly engine: KeyValueEngine
   readonly state: StoreState
+  readonly writes: WriteQueue
+  /** Missing if the store changes no files. */
+  readonly eraser?: StoreEraser
   readonly isDurable: boolean
   /** Closes what the engine has used, such as the lock of the folder. */
   readonly end: () => Promise<void>
@@ -54,7 +58,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   constructor(parts: StoreParts<K, V>) {
     super(parts.engine, parts, parts.state)
     this.#parts = parts
-    this.#writes = new WriteQueue(parts.engine, parts.state)
+    this.#writes = parts.writes
   }
 
   /** Stores a value under a key, replacing any existing value. */
@@ -105,9 +109,9 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   }
 
   /**
-   * Removes all deleted and overwritten values from the store's files, by rewriting them. Reads and writes
-   * continue meanwhile. Waits for snapshots that are older than the latest write, so close yours first. The
-   * `btree` engine does not support this.
+   * Removes all deleted and overwritten keys and values from the store's files now, instead of within about
+   * an hour. Reads and writes continue meanwhile. Waits for open snapshots, and with the `btree` engine also
+   * for open range reads, so close yours first.
    *
    * @example
    * ```ts
@@ -116,14 +120,12 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
    * ```
    */
   async erase(): Promise<void> {
-    const { engine, state } = this.#parts
+    const { eraser, state } = this.#parts
     state.requireWritable()
-    if (engine.shape?.().kind === 'btree')
-      throw new TypeError('the btree engine cannot erase values; copy the entries into a new store instead')
     await this.#writes.settle()
     try {
       state.requireWritable()
-      await engine.erase?.()
+      await eraser?.eraseNow()
     } catch (error) {
       state.requireOpen()
       throw state.errorOf(error)
@@ -165,7 +167,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { engine, state, end } = this.#parts
+    const { engine, eraser, state, end } = this.#parts
     for (const one of [...state.open]) one.close()
     state.isClosed = true
     await this.#writes.settle()
@@ -175,6 +177,7 @@ export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
     } catch (error) {
       throw storeErrorOf(error)
     } finally {
+      await eraser?.close()
       await engine.close()
       await end()
     }

@@ -13,8 +13,10 @@ export class WriteQueue {
   readonly #engine: KeyValueEngine
   readonly #state: StoreState
   readonly #unfinished = new Set<Promise<void>>()
-  /** The writes that wait for the check of the lock. Undefined if there is no such check. */
+  /** The writes that wait for the check of the lock, or for `between`. Undefined if there is neither. */
   #held: (() => void)[] | undefined
+  /** Number of operations that the engine has received, even if it has refused them. */
+  operations = 0
 
   constructor(engine: KeyValueEngine, state: StoreState) {
     this.#engine = engine
@@ -34,6 +36,14 @@ export class WriteQueue {
     await Promise.allSettled(this.#unfinished)
   }
 
+  /** Calls `work` at a moment when the engine has no unfinished write. Later writes wait for that moment. */
+  async between<T>(work: () => T): Promise<T> {
+    while (this.#held) await this.settle()
+    const done = this.settle().then(work)
+    this.#holdUntil(done)
+    return done
+  }
+
   #begin(operations: readonly EngineOperation[], durable: boolean): Promise<void> {
     const held = this.#held ?? this.#holdIfUnchecked()
     if (!held) return this.#pass(operations, durable)
@@ -43,18 +53,23 @@ export class WriteQueue {
 
   #holdIfUnchecked(): (() => void)[] | undefined {
     const checking = this.#state.lock?.settle()
-    if (!checking) return undefined
+    return checking && this.#holdUntil(checking)
+  }
+
+  #holdUntil(end: Promise<unknown>): (() => void)[] {
     const held: (() => void)[] = []
     this.#held = held
-    void checking.then(() => {
+    const release = () => {
       this.#held = undefined
       for (const pass of held) pass()
-    })
+    }
+    end.then(release, release)
     return held
   }
 
   async #pass(operations: readonly EngineOperation[], durable: boolean): Promise<void> {
     this.#state.requireUnrefused()
+    this.operations += operations.length
     try {
       await this.#engine.write(operations, { durable })
     } catch (error) {

@@ -63,7 +63,7 @@ const formats: readonly (readonly [name: RegExp, describe: Describe])[] = [
   [/^scrub-progress$/, describeScrubProgress],
   [/-checkpoint$/, describeOffsetCheckpoint],
   [/^backup-(?:cut|manifest|status)$/, describeSealedJson],
-  [/^encodings$/, describeSealedJson],
+  [/^(encodings|erasure)$/, describeSealedJson],
   [/^\d{8}T\d{6}Z\.[\w-]{22}\.\d+-[0-9a-f]+$/, describeSealedJson], // a snapshot of a cluster
   [/\.properties$|^(?:restore-incomplete|restored-from|backup-incomplete)$/, describeText],
 ]
