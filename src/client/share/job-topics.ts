@@ -24,7 +24,7 @@ import { findBrokerSetting, findSettings } from './share-settings.ts'
 const WRITE = 1 << 4
 
 /** Returns a topic of jobs. Creates it if it is missing, unless the broker forbids creation on first use. */
-export function ensureJobTopic(client: KafkaClient, name: string, lookup: TopicLookup): Promise<KnownTopic> {
+export function ensureJobTopic(client: KafkaClient, name: string, lookup?: TopicLookup): Promise<KnownTopic> {
   const createIt = async () => {
     // A user who may not read the setting is limited by the right to create the topic.
     if ((await findBrokerSetting(client, 'auto.create.topics.enable')) === 'false') return
