@@ -11,7 +11,7 @@ import { reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { ensureScheduleTopic } from '../../src/client/queue/schedules/schedule-topic.ts'
-import { ensureJobTopic } from '../../src/client/share/job-topics.ts'
+import { ensureDeadLetterTopic, ensureJobTopic } from '../../src/client/share/job-topics.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
 import { DRAINED_BROKERS, nodesOf } from '../../src/cluster/metadata/metadata-image.ts'
@@ -118,8 +118,9 @@ test('the logs of services and the topics of queues follow the cluster', () =>
       await s3('PUT /photos')
       await ensureJobTopic(client, 'jobs')
       await ensureScheduleTopic(client, 'jobs')
+      await ensureDeadLetterTopic(client, { name: 'dlq.g', topics: ['jobs'], writer: 'broker' })
       await join(cluster, [2, 3])
-      const others = ['_schemas', '__bucket.photos', 'jobs', 'jobs.schedules']
+      const others = ['_schemas', '__bucket.photos', 'jobs', 'jobs.schedules', 'dlq.g']
       expect(factorsOf(cluster)).toMatchObject(each([...logs, ...others], '3'))
     },
     { brokers: 1, settings: SMALL },

@@ -66,10 +66,7 @@ export async function ensureDeadLetterTopic(client: KafkaClient, { name, topics,
   )
   const ofJobs = Math.max(1, ...factors.filter(Number.isFinite))
   await ensureTopic(client, name, async () => {
-    const replicationFactor = Math.max(
-      ofJobs,
-      await client.retry(() => inheritedFactorOf(client, name, ofJobs)),
-    )
+    const replicationFactor = await client.retry(() => inheritedFactorOf(client, name, ofJobs, ofJobs))
     await create(client, { name, partitions: 1, replicationFactor, configs })
   })
   await requireWriteRight(client, name)
