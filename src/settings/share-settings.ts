@@ -10,7 +10,7 @@ export const shareSettings = {
   'errors.deadletterqueue.auto.create.topics.enable': boolean(false, {
     dynamic: true,
     mustAgree: true,
-    doc: 'Whether the broker creates the dead-letter topic of a share group on demand.',
+    doc: 'Whether the broker also creates dead-letter topics with other names than `dlq.GROUP` on demand.',
   }),
   'errors.deadletterqueue.topic.name.prefix': string('dlq.', {
     dynamic: true,
