@@ -220,7 +220,7 @@ export class StateEngine {
     const { writtenBytes } = engine.stats()
     if (writtenBytes === this.#erasedAtBytes) return
     this.#erasedAtBytes = writtenBytes
-    engine.erase?.().catch(error => {
+    engine.erase().catch(error => {
       this.#erasedAtBytes = undefined
       if (!hasCode(error, 'ENOSPC')) this.#discard(engine, error)
     })
