@@ -362,10 +362,11 @@ describe('the world outside is handed in:', () => {
     { what: 'node:v8', in: [/^src\/base\/node\//] },
     { what: 'node:sqlite', in: [/^src\/base\/node\//] },
     // `loggerhead start --nodes` runs each broker of a cluster in its own process, and `loggerhead kv` runs
-    // the programs that its user names. A folder's lock asks `lsof` on macOS. Nothing else starts programs.
+    // the programs that its user names. A folder's lock asks `lsof` on macOS, and `icacls` sets permissions
+    // on Windows. Nothing else starts programs.
     {
       what: 'node:child_process',
-      in: [/^src\/base\/node\/(?:child-program|foreground-process|folder-lock)\.ts$/],
+      in: [/^src\/base\/node\/(?:child-program|foreground-process|folder-lock|windows-access)\.ts$/],
     },
     { what: 'node:worker_threads', in: [/^src\/base\/node\//] },
     { what: 'node:vm', in: [REAL_TIME] },

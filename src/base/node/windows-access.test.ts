@@ -19,7 +19,7 @@ describe.skipIf(process.platform === 'win32')('with scripts in place of the prog
   async function start(whoami = `"pc\\\\zoe","${USER}"\\r\\n`, status = 0) {
     const root = await temporaryFolder()
     await mkdir(`${root}/System32`)
-    const script = (name, text) =>
+    const script = (name: string, text: string) =>
       writeFile(`${root}/System32/${name}.exe`, `#!/bin/sh\n${text}`, { mode: 0o700 })
     await script('whoami', `printf '${whoami}'`)
     await script('icacls', `echo "$@" >> '${root}/calls'; exit ${status}`)
@@ -29,7 +29,7 @@ describe.skipIf(process.platform === 'win32')('with scripts in place of the prog
     return { root, disk, calls }
   }
 
-  const closing = path =>
+  const closing = (path: string) =>
     `${path} /grant:r *${USER}:(OI)(CI)F *S-1-5-18:(OI)(CI)F *S-1-5-32-544:(OI)(CI)F /inheritance:r`
 
   test('only the outermost new folder is closed, and again if it is created again', async () => {
