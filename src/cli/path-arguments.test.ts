@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { validateLocalPath } from '../base/local-path.ts'
 import { writePrivateFile } from '../base/node/private-file.ts'
 import { createBroker, createCluster } from '../index.ts'
@@ -12,7 +13,6 @@ const PROBLEM = 's3:// URLs are not supported here: specify a local path'
 afterEach(() => expect(existsSync('s3:')).toBe(false))
 
 test.each([
-  ['backup URL', '<dir>'],
   ['backup URL --keep 3', '<dir>'],
   ['restore monday URL', '<backup>'],
   ['restore monday --data one,URL', '--data <dir>'],
@@ -27,6 +27,13 @@ test.each([
 ])('%s is refused before anything is written', async (line, name) => {
   const { code, notes } = await runCommand(line.replace('URL', URL).split(' '))
   expect([code, notes]).toEqual([2, [`${name}: ${PROBLEM}`]])
+})
+
+test('a backup of a data directory to a bucket is refused, and does not become a local folder', async () => {
+  const dataDir = await temporaryFolder()
+  await (await createBroker({ dataDir })).close()
+  const { code, notes } = await runCommand(['backup', 's3://backups/kafka', '--data', dataDir])
+  expect([code, notes]).toEqual([2, [`<dir>: ${PROBLEM}`]])
 })
 
 test('kv snapshot save refuses a URL before it connects', async () => {

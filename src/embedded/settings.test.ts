@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { PassThrough } from 'node:stream'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 import type { BrokerOptions } from '../index.ts'
 
@@ -48,4 +51,20 @@ test('refuses an invalid value, and names its setting', async () => {
 
 test('refuses an unknown level of the log', async () => {
   await expect(startLiveBroker({ logLevel: 'verbose' as never })).rejects.toThrow('logLevel is "verbose"')
+})
+
+test('adds nothing to a standard output that holds 8 MiB of unread log', async () => {
+  const pipe = new PassThrough()
+  const stdout = vi.spyOn(process, 'stdout', 'get').mockReturnValue(pipe as never)
+  onTestFinished(() => stdout.mockRestore())
+  const bytesAddedByWarning = async () => {
+    const before = pipe.writableLength
+    const { broker } = await startLiveBroker({ logLevel: 'warn' })
+    await once(connect(broker.port, '127.0.0.1').end('GET / HTTP/1.1\r\n\r\n').resume(), 'close')
+    return pipe.writableLength - before
+  }
+  pipe.write(Buffer.alloc(7 << 20))
+  expect(await bytesAddedByWarning()).toBeGreaterThan(0)
+  pipe.write(Buffer.alloc(1 << 20))
+  expect(await bytesAddedByWarning()).toBe(0)
 })

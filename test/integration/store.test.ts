@@ -41,6 +41,15 @@ async function openElsewhere(
   return { child, line: String(line).trim() }
 }
 
+test('a store with number keys returns them when it is reopened without options', async () => {
+  const folder = await temporaryFolder()
+  const first = await openStore(folder, { keys: number })
+  for (const key of [-17, 17]) await first.put(key, 'tea')
+  await first.close()
+  await using second = await openStore(folder)
+  expect(await Array.fromAsync(second.keys())).toEqual([-17, 17])
+})
+
 test.each(readdirSync(FOLDERS))('the store %s opens with all its entries', async name => {
   const folder = await unpackFolder(join(FOLDERS, name))
   for (const readOnly of [true, false]) {

@@ -58,6 +58,18 @@ test('a client logs in with a token that the identity provider has signed, until
   await expect(logInTo(await connect(), bearer(forged))).rejects.toThrow('invalid_token')
 })
 
+test('a broker with only the URL of the keys does not start, because it would accept tokens for others', async () => {
+  const { publicKey } = await generateKeyPair('ES256')
+  const path = join(await temporaryFolder(), 'keys.json')
+  writeFileSync(path, JSON.stringify({ keys: [await exportJWK(publicKey)] }))
+  const config = {
+    ...withLogins,
+    'sasl.enabled.mechanisms': 'OAUTHBEARER',
+    'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(path).href,
+  }
+  await expect(startLiveBroker({ config })).rejects.toThrow(/expected\.audience .*expected\.issuer /s)
+})
+
 test('a client that ignores the refusal of its token gets an error with its next request', async () => {
   const { client } = await startLiveBroker({
     config: {

@@ -16,7 +16,7 @@ beforeEach(async () => {
     config: {
       'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
       'sasl.enabled.mechanisms': 'PLAIN',
-      'sasl.jaas.config': `PlainLoginModule required user_alice="secret" user_bob='secret' /* user_former="secret" */;`,
+      'sasl.jaas.config': `PlainLoginModule required user_alice="secret" user_bob="secret" user_till='milk' /* user_former="secret" */;`,
       'connection.failed.authentication.delay.ms': 0,
     },
   })
@@ -33,7 +33,11 @@ async function logIn(user: string, password = 'secret') {
 
 test('a user in a comment of sasl.jaas.config cannot log in', async () => {
   expect((await logIn('former')).errorCode).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED)
-  expect((await logIn('bob')).errorCode).toBe(ErrorCode.NONE)
+})
+
+test('single quotes in sasl.jaas.config are not part of the password', async () => {
+  expect((await logIn('till', 'milk')).errorCode).toBe(ErrorCode.NONE)
+  expect((await logIn('till', "'milk'")).errorCode).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED)
 })
 
 test('a request in the middle of a login gets the error in the form of its API', async () => {

@@ -78,6 +78,22 @@ test('creates all that a file declares, and then finds no difference', { tags: '
   })
 })
 
+test('after a password variable has changed, --yes lets only the new password log in', async () => {
+  const { env, apply } = await start({ users: { admin: 'secret' }, config: { 'super.users': 'User:admin' } })
+  env.LOGGERHEAD_PASSWORD = 'secret'
+  const file = 'users: { app: { password: { env: APP_PASSWORD } } }'
+  expect(await apply(file, '--user', 'admin')).toMatchObject({ code: 0 })
+  env.APP_PASSWORD = 'new'
+  const { lines } = await apply(file, '--user', 'admin', '--yes')
+  const logIn = async (LOGGERHEAD_PASSWORD: string) =>
+    (await runCommand(['topic', 'list', '--user', 'app'], { env: { ...env, LOGGERHEAD_PASSWORD } })).code
+  expect([await logIn('hunter2'), await logIn('new'), lines]).toEqual([
+    1,
+    0,
+    ['done: replace the password of user app'],
+  ])
+})
+
 test('finishes a user whose creation was interrupted, and replaces a changed password with consent', async () => {
   const { broker, env, apply } = await start()
   const client = new KafkaClient({ bootstrap: broker.listeners, world: nodeWorld() })

@@ -132,8 +132,9 @@ test('protected keys stay protected, with their users, passwords and roles', asy
   await target.kv.put('earlier', '1')
   expect(await to(`restore ${file}`)).toContain('not empty')
   expect(await to('get earlier')).toBe('earlier\n1')
-  expect(await to(`restore ${file} --replace`)).toContain('users and roles were restored')
+  const report = await to(`restore ${file} --replace`)
   expect(await to('get secret')).toContain('user name is empty')
+  expect(report).toContain('users and roles were restored')
   expect(await to('get secret', 'ann:a')).toContain('permission denied')
   expect([await to('get app/a', 'ann:a'), await to('get secret', 'root:r')]).toEqual([
     'app/a\n1',
