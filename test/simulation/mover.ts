@@ -26,7 +26,8 @@ export async function movePartitions(
   { random, brokers, partitions, note }: MoverOptions,
 ): Promise<void> {
   const request = async (nodesOf: () => number[] | null, moved = partitions) => {
-    const moves = moved.map(one => ({ ...one, nodes: nodesOf() }))
+    // Otherwise, the controller would refuse to take replicas from an internal log.
+    const moves = moved.map(one => ({ ...one, nodes: nodesOf(), isFactorChosen: !isLarge }))
     for (const { topic, partition, nodes } of moves) note(`${topic}-${partition} moves to ${nodes}`)
     const answer = await reassignPartitions(client, moves)
     return answer.every(({ error }) => !error)
