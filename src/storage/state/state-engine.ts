@@ -127,6 +127,7 @@ export class StateEngine {
     const isTaken = [...this.#users].some(({ state }) => isSameStateLocation(state.owner, owner))
     if (!engine || this.#isClosed || isTaken) return
     await engine.write(removalOf(owner)).catch(() => {})
+    this.#syncLater()
   }
 
   /** Closes the engine, which writes the contents of its memory to disk. */
@@ -207,22 +208,25 @@ export class StateEngine {
         this.#syncing = this.#sync().finally(() => {
           this.#syncing = undefined
           this.#eraseIfDue()
-          if (this.#engine) this.#syncLater()
+          if (this.#users.size > 0 || this.#needsErasure) this.#syncLater()
         })
       },
       'state-sync',
     )
   }
 
+  get #needsErasure(): boolean {
+    return this.#engine !== undefined && this.#engine.stats().writtenBytes !== this.#erasedAtBytes
+  }
+
   #eraseIfDue(): void {
-    const engine = this.#engine
-    if (!engine || this.#isClosed || !this.#periods.beginIfDue(this.#options.clock.mono())) return
-    const { writtenBytes } = engine.stats()
-    if (writtenBytes === this.#erasedAtBytes) return
-    this.#erasedAtBytes = writtenBytes
+    if (this.#isClosed || !this.#needsErasure || !this.#periods.beginIfDue(this.#options.clock.mono())) return
+    const engine = this.#engine!
+    this.#erasedAtBytes = engine.stats().writtenBytes
     engine.erase().catch(error => {
       this.#erasedAtBytes = undefined
-      if (!hasCode(error, 'ENOSPC')) this.#discard(engine, error)
+      if (hasCode(error, 'ENOSPC')) this.#syncLater()
+      else this.#discard(engine, error)
     })
   }
 
