@@ -204,15 +204,29 @@ test('the copies keep to the rate, and no append with acks=all fails meanwhile',
       await Promise.all([2, 3].map(id => cluster.start(id)))
       const { clock } = cluster.client
       const { metadata } = cluster.brokers.get(1)!.context.cluster
+      const append = async () => {
+        const batch = buildBatch([{ key: null, value: 'v', timestamp: clock.wall() }])
+        await (await cluster.partitionOn(1).append(batch, null, -1)).done
+      }
+      // A new voter has not answered yet, but already counts towards the replicas that are required.
+      const afterChanges: Promise<unknown>[] = []
+      metadata.onPartitionChange.subscribe(() => {
+        afterChanges.push(
+          cluster
+            .pause(0)
+            .then(append)
+            .catch(error => error.message),
+        )
+      })
       const begin = clock.mono()
       let doneAt = Infinity
       while (clock.mono() < Math.min(doneAt + 1_000, begin + 30_000)) {
-        const batch = buildBatch([{ key: null, value: 'v', timestamp: clock.wall() }])
-        await (await cluster.partitionOn(1).append(batch, null, -1)).done
+        await append()
         if (metadata.findTopic('t')!.partitions[0]!.voters.length === 3)
           doneAt = Math.min(doneAt, clock.mono())
         await cluster.pause(5)
       }
+      expect(new Set(await Promise.all(afterChanges))).toEqual(new Set([undefined]))
       expect(doneAt - begin).toBeGreaterThan(5_000)
       expect(doneAt - begin).toBeLessThan(20_000)
     },

@@ -510,7 +510,8 @@ export class Replica {
     const output = event()
     invariant(this.#group.majorityEnd >= majorityEnd, 'the commit never goes back')
     this.#carryOut(output, received)
-    if (this.#group.voters !== voters) this.followers?.dropFormerVoters()
+    // A former voter must not count as in sync any more, and producers must not wait for a new one to answer.
+    if (this.#group.voters !== voters) this.followers?.findInSync(this.#network!.lagLimit)
     this.#settle()
   }
 
