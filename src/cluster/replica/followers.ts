@@ -250,12 +250,6 @@ export class Followers {
     return [...this.#inSync, ...learners]
   }
 
-  /** Called when the voters have changed. A broker that was in sync may now have an empty learner instead. */
-  dropFormerVoters(): void {
-    const voting = this.#group.voters.members.map(nodeOf)
-    this.#setInSync(this.#inSync.filter(id => voting.includes(id)))
-  }
-
   #setInSync(nodes: readonly number[]): void {
     if (nodes.length === this.#inSync.length && nodes.every((id, i) => id === this.#inSync[i])) return
     this.#inSync = nodes
