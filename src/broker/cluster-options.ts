@@ -117,6 +117,7 @@ export function registrationOf(
     listeners: [...listeners, ...serviceListeners],
     rack: config.value('broker.rack'),
     host: config.value('loggerhead.node.host') || machineName,
+    isSeparate: !config.value('loggerhead.node.host'),
     roles: rolesOf(config),
     name: config.value('loggerhead.node.name') ?? '',
     settings: registeredSettingsOf(config),

@@ -68,9 +68,10 @@ export function awaitsBrokers(config: Config, metadata: MetadataImage): boolean 
   )
 }
 
-/** Returns the number of machines that have brokers. The workers of one machine fail together. */
+/** Returns the number of brokers, where those that state the same host, as workers do, count once. */
 export function hostCountOf({ quorum }: Config, { brokers }: MetadataImage): number {
-  return quorum ? new Set(Array.from(brokers, ([nodeId, { host }]) => host || nodeId)).size : 1
+  const hosts = Array.from(brokers, ([nodeId, { host, isSeparate }]) => (host && !isSeparate ? host : nodeId))
+  return quorum ? new Set(hosts).size : 1
 }
 
 /** Returns the number of brokers, or the number that will have joined soon, if that is larger. */

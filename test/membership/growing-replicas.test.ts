@@ -250,3 +250,25 @@ test('a plan from before the growth is refused, and replicas that a drain has co
     await drain('')
     await cluster.until(() => factorsOf(cluster).t === '3')
   }))
+
+test.each([
+  ['that were started separately each count', {}, '3'],
+  ['with one loggerhead.node.host, as workers have, count once', { 'loggerhead.node.host': 'laptop' }, '1'],
+])('brokers of one machine %s', (_, settings, factor) =>
+  fromOne(async cluster => {
+    await create(cluster, 'orders')
+    await createLogs(cluster, COORDINATORS)
+    for (const nodeId of [2, 3]) {
+      const host = cluster.hostFor(nodeId)
+      const boot = host.boot.bind(host)
+      host.boot = () => {
+        const world = boot()
+        return { ...world, host: { ...world.host, machineName: 'broker-1' } }
+      }
+    }
+    await join(cluster, [2, 3])
+    await cluster.pause(120_000)
+    await create(cluster, 'later')
+    expect(factorsOf(cluster)).toEqual(each(['orders', 'later', ...COORDINATORS], factor))
+  }, settings),
+)

@@ -124,7 +124,16 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
         partitionsMax: 100,
       },
       balance: () => ({ mode: 'off', delayMs: 1, rebuildMs: 1, bytesPerSecond: 1, returnMs: null }),
-      registration: { listeners: [], rack: null, host: '', roles: 3, name: '', settings: [], store: '' },
+      registration: {
+        listeners: [],
+        rack: null,
+        host: '',
+        roles: 3,
+        name: '',
+        settings: [],
+        store: '',
+        isSeparate: false,
+      },
       metadataLog: DEFAULT_LOG_SETTINGS,
       settingsOf: () => ({ log: DEFAULT_LOG_SETTINGS, rules: PLAIN_RULES }),
     })

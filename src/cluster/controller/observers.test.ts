@@ -20,6 +20,7 @@ function nodes(count: number, others: Record<number, Partial<VoterCandidate>> = 
     settings: [],
     store: '',
     lacksStore: false,
+    isSeparate: false,
     isDrained: false,
     ...others[nodeId],
   }))

@@ -7,7 +7,16 @@ test('a broker registers its addresses in the metadata, and again only if they h
   const startOn = async (host: string) => {
     const listeners = [{ name: 'PLAINTEXT', host, port: 9092, securityProtocol: 'PLAINTEXT' }]
     const node = await openOneNode(disk, {
-      registration: { listeners, rack: null, host: 'here', roles: 3, name: '', settings: [], store: '' },
+      registration: {
+        listeners,
+        rack: null,
+        host: 'here',
+        roles: 3,
+        name: '',
+        settings: [],
+        store: '',
+        isSeparate: false,
+      },
     })
     disk = node.disk.crash()
     const { metadata, metadataLog } = node.cluster

@@ -145,6 +145,8 @@ export const MetadataRecordType = {
       store: string.nullable().default(null).tagged(13),
       /** Set by the controller if that is not the store of the cluster; see `cluster-object-store`. */
       lacksStore: bool.default(false).tagged(14),
+      /** Whether `host` is only the default. Workers, which share their disks, state theirs. */
+      isSeparate: bool.default(false).tagged(15),
       // Stored records may have tag 6, which must get no new meaning.
     },
   }),
