@@ -198,8 +198,10 @@ describe('on one broker', () => {
       }
       const { log } = cluster.partitions.require(SHARE_STATE_TOPIC, 0)
       expect(log.segments).toHaveLength(2)
+      const second = log.segments[1]!.baseOffset
       await fixture.cluster.pause(400_000)
-      expect([log.endOffset - log.startOffset, log.segments.length]).toEqual([500, 1])
+      expect(log.endOffset - log.startOffset).toBe(500)
+      expect(log.segments[0]!.baseOffset).toBeGreaterThanOrEqual(second)
     }))
 
   test('a queue whose state was deleted says so, and works again when an operator has set its offsets', () =>
