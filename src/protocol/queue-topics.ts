@@ -64,3 +64,10 @@ export function ownTopicConfigsOf(topic: string): [name: string, value: string][
 export function isImplicitConfig(name: string, value: string | null | undefined): boolean {
   return name === RETENTION_WAIT && value === WAIT_BY_DEFAULT
 }
+
+/** Returns whether one of a topic's settings is there to keep unfinished work. */
+export function protectsJobs(name: string, configs: ReadonlyMap<string, string>): boolean {
+  const value = configs.get(name)
+  if (name === FINISHED_RETENTION || isImplicitConfig(name, value)) return true
+  return configs.has(FINISHED_RETENTION) && KEEP_ALL_CONFIGS.get(name) === value
+}

@@ -12,6 +12,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { BROKER_LISTS, ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import type { ConfigAuthorship, StoredConfigs } from '../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { protectsJobs } from '../protocol/queue-topics.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import { validateTopicName } from '../storage/log/segment-names.ts'
 import { parseClientMetricsSettings } from './client-metrics-settings.ts'
@@ -205,8 +206,11 @@ function settingsAfter(
   findSetting: ResourceRules['findSetting'],
 ): Settings {
   if (operations) return applyOperations(present, operations, findSetting)
-  // These outlast a replacement of all settings. Its sender does not mean to bring brokers back.
-  const kept = [...present].filter(([name]) => BROKER_LISTS.some(list => list === name))
+  // These outlast a replacement of all settings, which is the only change that kafkajs can make. Its sender
+  // does not mean to bring brokers back, or to let unfinished jobs expire.
+  const kept = [...present].filter(
+    ([name]) => BROKER_LISTS.some(list => list === name) || protectsJobs(name, present),
+  )
   return new Map([...kept, ...replacement!.map(({ name, value }) => [name, value!] as const)])
 }
 

@@ -7,6 +7,7 @@ import { createOwnTopics } from '../../client/own-topics.ts'
 import { startQueue } from '../../client/queue/job-queue.ts'
 import { startWorker } from '../../client/queue/worker.ts'
 import { waitForMetadata } from '../../client/topics.ts'
+import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 
 const SECURED = { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' }
 const RETENTION = { 'log.retention.ms': 5_000, 'log.retention.check.interval.ms': 2_000 }
@@ -47,12 +48,44 @@ test('a job waits for its first worker in a topic that was created before its qu
       await queue.add({ value: 'a' })
       await cluster.pause(RETENTION_AND_ROUNDS_MS)
       expect(cluster.partitionOn(1, 'mails').logStartOffset).toBe(0)
+      expect(cluster.brokers.get(1)!.context.jobExpiry.problem).toContain('wait for a first worker in mails')
       await fixture.work(() => {}, { topics: ['mails'], schedules: false })
       await fixture.confirm(1)
       await cluster.until(() => cluster.partitionOn(1, 'mails').logStartOffset === 1, RETENTION_AND_ROUNDS_MS)
     },
     [[1]],
     { ...SECURED, ...RETENTION },
+  ))
+
+test('an open queue keeps its jobs in a topic that was deleted and created again', () =>
+  playWorkers(
+    async (fixture, cluster) => {
+      await using queue = await startQueue(fixture.connect('mails'), 'mails')
+      await queue.add({ value: 'a' })
+      await cluster.deleteTopic('mails')
+      await createOwn(cluster, 'mails')
+      await queue.add({ value: 'b' })
+      await cluster.pause(RETENTION_AND_ROUNDS_MS)
+      expect(cluster.partitionOn(1, 'mails').logStartOffset).toBe(0)
+    },
+    [[1]],
+    RETENTION,
+  ))
+
+test('a queue keeps its jobs after kafkajs has replaced all settings of its topic', () =>
+  playWorkers(
+    async (fixture, cluster) => {
+      await using queue = await startQueue(fixture.connect('mails'), 'mails')
+      await queue.add({ value: 'a' })
+      const configs = [{ name: 'max.message.bytes', value: '2000000' }]
+      const resources = [{ resourceType: 2, resourceName: 'mails', configs }]
+      const { responses } = await cluster.client.ask(AlterConfigs, { resources, validateOnly: false })
+      expect(responses).toMatchObject([{ errorCode: 0 }])
+      await cluster.pause(RETENTION_AND_ROUNDS_MS)
+      expect(cluster.partitionOn(1, 'mails').logStartOffset).toBe(0)
+    },
+    [[1]],
+    RETENTION,
   ))
 
 test('a queue changes no topic of a Kafka client, no chosen retention, and nothing without WRITE', () =>

@@ -96,9 +96,10 @@ export class JobExpiry {
     const furthest = isQueue ? Math.max(partition.logStartOffset, ...ends.values()) : oldEnd
     const gaps = this.#parts.cluster.metadata.gaps.of(topicId, index)
     const laggards = ends.keys().filter(name => offsetsBetween(ends.get(name)!, furthest, gaps) > 0)
-    this.#laggards.set(partition, [...laggards])
-    if (!isQueue || own.some(reader => 'groupId' in reader))
-      holdOf(log).freeEnd = Math.min(furthest, ...ends.values())
+    // But a queue without any group may be a topic of events that somebody has written with `openQueue`.
+    const lacksWorkers = isQueue && !own.some(reader => 'groupId' in reader)
+    this.#laggards.set(partition, lacksWorkers ? ['a first worker'] : [...laggards])
+    if (!lacksWorkers) holdOf(log).freeEnd = Math.min(furthest, ...ends.values())
   }
 
   /** Returns the name of a reader for a warning, and the first offset that it has not finished. */
@@ -117,7 +118,7 @@ export class JobExpiry {
     const more = found.size > DESCRIBED_MAX ? ` and ${found.size - DESCRIBED_MAX} more` : ''
     const remedy =
       'Start its workers or repair its sink, or delete it if it is no longer used: loggerhead group delete ' +
-      'NAME, or loggerhead subscription delete NAME'
+      'NAME, or loggerhead subscription delete NAME. To let the records expire anyway, set retention.ms'
     this.problem = named
       ? `old records cannot expire, because they wait for ${named}${more}. ${remedy}`
       : undefined

@@ -26,7 +26,7 @@ export class JobSender {
   readonly #topic: string
   readonly #prepare: () => Promise<unknown>
   readonly #producer: Producer
-  #prepared: Promise<unknown> | undefined
+  #prepared: Promise<string | undefined> | undefined
   #expiresMs = 0
 
   /** `prepare` must create the topic if it is missing, and make it known to the client. */
@@ -37,12 +37,12 @@ export class JobSender {
     this.#producer = new Producer(client, { batchBytes: BATCH_BYTES })
   }
 
-  /** Resolves when the client knows the topic. */
-  ready(): Promise<unknown> {
+  /** Resolves with the topic's id when the client knows the topic. */
+  ready(): Promise<string | undefined> {
     const nowMs = this.#client.clock.mono()
     if (this.#prepared && nowMs < this.#expiresMs) return this.#prepared
     this.#expiresMs = nowMs + METADATA_AGE_MS
-    const prepared = this.#prepare()
+    const prepared = this.#prepare().then(() => this.#client.view.topicIdOf(this.#topic))
     prepared.catch(() => this.#forget(prepared))
     this.#prepared = prepared
     return prepared
@@ -51,16 +51,25 @@ export class JobSender {
   async send(record: OutgoingRecord): Promise<AddedJob> {
     for (let isRepeated = false; ; isRepeated = true) {
       const prepared = this.ready()
-      await prepared
+      const topicId = await prepared
       try {
         const count = this.#client.view.topics.get(this.#topic)!.partitions.length
         const partition = this.#producer.choosePartition(this.#topic, count, record)
-        return { partition, offset: await this.#producer.submit(this.#topic, partition, [record]) }
+        const offset = await this.#producer.submit(this.#topic, partition, [record])
+        // The producer may have found a new topic of this name by itself, which would let the job expire.
+        if (this.#client.view.topicIdOf(this.#topic) !== topicId) await this.#prepareAgain(prepared)
+        return { partition, offset }
       } catch (error) {
         if (isRepeated || !(error instanceof KafkaError && REPLACED.test(error.error))) throw error
         this.#forget(prepared)
       }
     }
+  }
+
+  /** The job is stored, so a failure must not make the caller add it again. The next call tries once more. */
+  async #prepareAgain(prepared: Promise<unknown>): Promise<void> {
+    this.#forget(prepared)
+    await this.ready().catch(() => {})
   }
 
   #forget(prepared: Promise<unknown>): void {
