@@ -201,7 +201,8 @@ describe('on one broker', () => {
       const second = log.segments[1]!.baseOffset
       await fixture.cluster.pause(400_000)
       expect(log.endOffset - log.startOffset).toBe(500)
-      expect(log.segments[0]!.baseOffset).toBeGreaterThanOrEqual(second)
+      // The erasure of the records below the start has closed the second segment.
+      expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([second, log.endOffset])
     }))
 
   test('a queue whose state was deleted says so, and works again when an operator has set its offsets', () =>
