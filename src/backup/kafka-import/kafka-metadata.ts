@@ -6,7 +6,9 @@
  * applied together or not at all. A torn write at the end of the log is ignored. Any other damage is an
  * error. Otherwise, the import could miss a newer retention setting, and records would be deleted too early.
  */
+
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
+import { isAllZeros } from '../../base/zero-bytes.ts'
 import { sortedEntity } from '../../cluster/metadata/client-quotas.ts'
 import { ConfigResourceCode, MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
@@ -234,6 +236,6 @@ async function replayFile(
  * batch or zeros. If more data follows the damaged batch, the damage has another cause.
  */
 export function isTornTail(bytes: Buffer, at: number): boolean {
-  const isZero = bytes.subarray(at).every(byte => byte === 0)
+  const isZero = isAllZeros(bytes.subarray(at))
   return isZero || bytes.length - at < 12 || at + batchBytesOf(bytes, at) >= bytes.length
 }

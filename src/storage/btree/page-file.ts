@@ -4,18 +4,13 @@
  *
  * `docs/formats/btree-page.md` describes the file.
  */
+
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
+import { isAllZeros } from '../../base/zero-bytes.ts'
 import type { PieceReader, ReadAround } from '../read-around.ts'
 import { decodeOverflow } from './overflow-pages.ts'
-import {
-  BTREE_HEADER_BYTES,
-  isAllZeros,
-  PAGE_BYTES_MAX,
-  PAGE_NUMBER_AT,
-  PageType,
-  TYPE_AT,
-} from './page-layout.ts'
+import { BTREE_HEADER_BYTES, PAGE_BYTES_MAX, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
 
 /** Name of the file in the folder of the engine. */
 export const TREE_FILE = 'tree.btree'

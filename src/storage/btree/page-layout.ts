@@ -76,8 +76,3 @@ export function pageLimits(pageBytes: number): PageLimits {
     unprefixedBytesMin: Math.floor(usable / 4),
   }
 }
-
-/** Compares the bytes with themselves, shifted by one, which is much faster than a loop. */
-export function isAllZeros(bytes: Buffer): boolean {
-  return !bytes[0] && bytes.subarray(1).equals(bytes.subarray(0, -1))
-}

@@ -24,11 +24,12 @@
  * of a buffer (`key`, `start`, `end`), and fields are read at fixed positions instead of being decoded into
  * objects. The binary search first compares the heads in the slots, so it rarely has to read a cell.
  */
+
 import { invariant } from '../../base/assert.ts'
+import { isAllZeros } from '../../base/zero-bytes.ts'
 import type { BtreeCell } from './cell.ts'
 import {
   BTREE_HEADER_BYTES,
-  isAllZeros,
   LSN_AT,
   OVERFLOW_CELL_BYTES,
   PAGE_NUMBER_AT,

@@ -13,7 +13,9 @@
  * because retention deleted the segments in it, the log begins after the gap. All other invalid bytes are
  * damage, as in a folder that was not copied.
  */
+
 import { type Disk, type File, readIfExists } from '../../base/disk.ts'
+import { isAllZeros } from '../../base/zero-bytes.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { type JournalEntry, JournalEntryKind } from '../journal/journal-entry.ts'
 import { readBase } from '../log/base-file.ts'
@@ -333,10 +335,7 @@ class Survey {
     if (isTail && offset >= this.#log.safeEnd) return true // a torn write, which was not acknowledged
     if (next === undefined && (rest.length < BATCH_HEADER_BYTES || batchBytesOf(rest, 0) > rest.length))
       return true
-    return rest
-      .subarray(0, next)
-      .subarray(-UNWRITTEN_BYTES)
-      .every(byte => byte === 0)
+    return isAllZeros(rest.subarray(0, next).subarray(-UNWRITTEN_BYTES))
   }
 
   /**

@@ -12,7 +12,9 @@
  *   sync, the operating system may still return such frames from its cache, although it will never write them
  *   to the disk.
  */
+
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
+import { isAllZeros } from '../../base/zero-bytes.ts'
 import { alignedTo, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { FrameWalk } from './frame-walk.ts'
 import { FRAME_ALIGNMENT, frameOwnerOf, walEntriesOf } from './wal-entry.ts'
@@ -176,7 +178,7 @@ class Recovery {
   ): Promise<WalTornWrite | undefined> {
     const path = this.#path(this.#base)
     const rest = (await readWhole(this.#disk, path)).subarray(this.#position)
-    const isClean = unread.length === 0 && isZero(rest)
+    const isClean = unread.length === 0 && isAllZeros(rest)
     if (!isClean) this.#requireTornRest(rest)
     for (const base of unread) this.#requireTorn(await readWhole(this.#disk, this.#path(base)), base, 0)
     if (witness && witness.durableEnd > Math.max(this.end, this.#start)) {
@@ -263,11 +265,6 @@ class Recovery {
   #path(base: number): string {
     return `${this.#folder}/${walSegmentName(base)}`
   }
-}
-
-/** Returns whether all bytes are zero. Comparing a buffer with itself, one byte later, is fast. */
-function isZero(bytes: Buffer): boolean {
-  return bytes.length === 0 || (bytes[0] === 0 && bytes.subarray(1).equals(bytes.subarray(0, -1)))
 }
 
 function missingSegment(folder: string, from: number, to: number): CorruptionError {
